@@ -46,7 +46,10 @@ public sealed partial class EtcdApi
         _createGateway = () => new JsonGateway(_services, context, metrics);
     }
 
-    /// <summary>Whether calls are running whose clients still wait for a response, or receive one and make progress.</summary>
+    /// <summary>
+    /// Whether a stopping server still has calls to wait for: calls that are being handled, or whose clients are receiving the
+    /// response and have not stalled. Long-lived calls, such as watches, are counted by <c>ServiceContext.EndlessCalls</c>.
+    /// </summary>
     internal bool HasWork =>
         _context.GatewayWork.HasWork(MemoryBudget.StallTime) || _http2?.HasWork(MemoryBudget.StallTime) == true;
 
@@ -56,7 +59,9 @@ public sealed partial class EtcdApi
     private JsonGateway? Gateway =>
         _context.Options.EnableGateway ? LazyInitializer.EnsureInitialized(ref _gateway, ref _gatewayLock, _createGateway) : null;
 
-    /// <summary>Adds the configuration that a listener's web server needs.</summary>
+    /// <summary>
+    /// Configures how a listener's Kestrel server decodes request headers, so that it accepts those that etcd accepts.
+    /// </summary>
     public void AddTo(IServiceCollection services) =>
         services.Configure<KestrelServerOptions>(kestrel => kestrel.RequestHeaderEncodingSelector = HeaderDecoding.Of!);
 
@@ -111,7 +116,8 @@ public sealed partial class EtcdApi
     }
 
     /// <summary>
-    /// Without TLS, all HTTP/2 requests are for gRPC. With TLS, only those with gRPC's content type are (spec 03 §8.5).
+    /// Whether a request on a listener for both gRPC and HTTP is for gRPC. Without TLS, all HTTP/2 requests are. With TLS, only
+    /// HTTP/2 requests with gRPC's content type are (spec 03 §8.5).
     /// </summary>
     private static bool IsForGrpc(HttpContext context) =>
         HttpProtocol.IsHttp2(context.Request.Protocol)

@@ -11,7 +11,10 @@ namespace Quorate.Server.Browser;
 /// Creates the clients with which a member acts for the users of its console. They reach this member within the process, and the
 /// others at their client URLs. They have the user's token, and never a certificate of the member.
 /// </summary>
-/// <param name="maxMessageBytes">The largest request that the member accepts. A response with one key is no larger.</param>
+/// <param name="maxMessageBytes">
+/// The size in bytes of the largest request that the member accepts. The clients accept responses of at least this size, so that
+/// they can read any single key.
+/// </param>
 internal sealed class ConsoleClientFactory(int maxMessageBytes, Supervisor supervisor)
 {
     /// <summary>
@@ -20,21 +23,22 @@ internal sealed class ConsoleClientFactory(int maxMessageBytes, Supervisor super
     private const string Self = "0.0.0.0:1";
 
     /// <summary>
-    /// The memory budget of the member does not count these responses, so their size is limited here. If a page of keys exceeds
-    /// the limit, it is requested again with fewer keys.
+    /// The maximum size in bytes of a response to the console's clients, unless <c>maxMessageBytes</c> is larger. The member's
+    /// memory budget does not count these responses, so their size is limited here. If a page of keys exceeds the limit, it is
+    /// requested again with fewer keys.
     /// </summary>
     private const int MaxResponseBytes = 4 * 1024 * 1024;
 
     /// <summary>
-    /// How long a member is not called after a failed TLS handshake. The console polls every second, and each failure would add a
-    /// line to that member's log.
+    /// How long another member is not called after its TLS certificate turned out to be untrusted. The console polls every
+    /// second, and each failed handshake would add a line to that member's log.
     /// </summary>
     private static readonly TimeSpan s_distrust = TimeSpan.FromMinutes(1);
 
     private readonly ConcurrentDictionary<string, long> _untrustedAt = new();
     private readonly Supervisor _supervisor = supervisor;
 
-    /// <param name="token">Empty for none.</param>
+    /// <param name="token">The authentication token of the console's user; empty if there is none.</param>
     /// <param name="serve">Handles a gRPC call at this member.</param>
     public EtcdClient Create(HttpContext caller, string token, RequestDelegate serve)
     {

@@ -6,10 +6,10 @@ namespace Quorate.Server.Browser;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public enum ConsoleMode
 {
-    /// <summary>The pages are served.</summary>
+    /// <summary>The console is served, and its users can make the changes that their permissions allow.</summary>
     On,
 
-    /// <summary>The pages are served without anything that writes. The API does not change.</summary>
+    /// <summary>The console is served, but offers and accepts no changes. Clients of the ordinary API can still write.</summary>
     ReadOnly,
 
     Off,

@@ -86,7 +86,7 @@ internal sealed class ConsolePages(ConsoleMode mode, Func<IEnumerable<string>> c
             return known;
         }
 
-        // Paths that do not exist are not kept: anybody may ask for any number of them.
+        // Cache only files that exist. Anybody may ask for any number of other paths, which would fill the memory.
         ConsoleAsset? file = ConsoleAsset.Read(path, mode == ConsoleMode.ReadOnly);
         return file is null ? null : _files.GetOrAdd(path, file);
     }

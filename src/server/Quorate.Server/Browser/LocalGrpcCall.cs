@@ -10,7 +10,7 @@ namespace Quorate.Server.Browser;
 
 /// <summary>
 /// Passes a call of the client library to this member's gRPC methods without a socket. So it is checked, limited and recorded
-/// like any other call. It never has a certificate.
+/// like any other call. The call never carries a client certificate, so only its token can identify a user.
 /// </summary>
 internal sealed class LocalGrpcCall : IHttpResponseTrailersFeature, IHttpRequestLifetimeFeature
 {
@@ -24,7 +24,9 @@ internal sealed class LocalGrpcCall : IHttpResponseTrailersFeature, IHttpRequest
 
     public CancellationToken RequestAborted { get; set; }
 
-    /// <param name="cancellation">gRPC cancels it whenever a call ends early, also after its response has begun.</param>
+    /// <param name="cancellation">
+    /// Aborts the call. The gRPC client cancels this token whenever a call ends early, even after its response has begun.
+    /// </param>
     public static HttpResponseMessage Start(HttpRequestMessage request, RequestDelegate serve, Supervisor supervisor,
         CancellationToken cancellation)
     {
@@ -63,7 +65,7 @@ internal sealed class LocalGrpcCall : IHttpResponseTrailersFeature, IHttpRequest
         Task serving = serve(_http);
         await serving.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-        // A call that fails before its first message has its status in the headers.
+        // The gRPC status is normally in the trailers, but a call that fails before its first message has it in the headers.
         foreach ((string name, StringValues values) in Trailers.Count > 0 ? Trailers : _http.Response.Headers)
         {
             _response.TrailingHeaders.TryAddWithoutValidation(name, values.ToString());

@@ -20,7 +20,8 @@ internal sealed class MemberTimeline
     private const int MaxSamples = 361;
 
     /// <summary>
-    /// The number of revision times that are kept. At most one is recorded every five seconds, so they span at least a day.
+    /// The number of revision times that are kept. At most one is recorded every five seconds, so a full queue spans about a day
+    /// or more.
     /// </summary>
     private const int MaxTimes = 17_280;
 
@@ -50,7 +51,8 @@ internal sealed class MemberTimeline
         writer.WriteStartArray("revisions");
         lock (_lock)
         {
-            // The current revision is shown but not recorded: frequent requests would push the day's times out of the queue.
+            // The current revision is added to the output but not to _times, because frequent requests would push the day's times
+            // out of the queue.
             (long Seconds, long Revision) now = (_member.Options.Time.GetUtcNow().ToUnixTimeSeconds(), _member.Keyspace.Revision);
             foreach ((long seconds, long revision) in now.Revision == _lastRevision ? _times : _times.Append(now))
             {
@@ -70,7 +72,8 @@ internal sealed class MemberTimeline
     public ReadOnlyMemory<byte> LoadJson(AuthInfo? caller,
         IEnumerable<(byte[] Prefix, long Reads, long Writes, long Bytes)> prefixes) => Json(writer =>
     {
-        // The console divides by the time between samples, which a step of the wall clock must not change.
+        // The console divides by the time between samples, which a step of the wall clock must not change. So samples carry
+        // monotonic timestamps, and all are converted with one reading of the wall clock.
         TimeProvider time = _member.Options.Time;
         (DateTimeOffset now, long timestamp) = (time.GetUtcNow(), time.GetTimestamp());
         writer.WriteStartArray("samples");

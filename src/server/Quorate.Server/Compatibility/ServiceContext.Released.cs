@@ -4,7 +4,10 @@ using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Api;
 
-/// <summary>Methods that remain only because they were released. The server calls the classes that they forward to.</summary>
+/// <summary>
+/// Methods that remain only because they were public in an earlier release. The server itself does not use them, and most of them
+/// forward to the classes that now do the work.
+/// </summary>
 public sealed partial class ServiceContext
 {
     public static bool WantsLeader(ServerCallContext call) => CallMetadata.WantsLeader(call);

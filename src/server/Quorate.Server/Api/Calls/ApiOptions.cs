@@ -11,18 +11,23 @@ namespace Quorate.Server.Api;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ApiOptions
 {
-    /// <summary>The maximum number of operations in a transaction.</summary>
+    /// <summary>
+    /// The maximum number of comparisons in a transaction, and of operations in each of its branches. A nested transaction gets
+    /// only what the longest of these lists leaves.
+    /// </summary>
     public int MaxTxnOperations { get; init; } = 128;
 
-    /// <summary>The time between progress notifications to watches that request them.</summary>
+    /// <summary>
+    /// The time between progress notifications to watches that request them. Each stream adds up to a tenth at random.
+    /// </summary>
     public TimeSpan WatchProgressInterval { get; init; } = TimeSpan.FromMinutes(10);
 
     /// <summary>Whether the common name in a client's certificate identifies the user.</summary>
     public bool ClientCertAuth { get; init; }
 
     /// <summary>
-    /// Whether a client certificate is refused unless its common name is an existing user, so that deleting the user revokes the
-    /// certificate. In etcd, such a certificate can still grant leases and list the members.
+    /// Whether a client certificate counts as a login only if its common name is an existing user, so that deleting the user
+    /// revokes the certificate. In etcd, the certificate of a deleted user can still grant leases and list the members.
     /// </summary>
     internal bool RequiresKnownUser { get; init; }
 
@@ -32,13 +37,21 @@ public sealed record ApiOptions
     /// <summary>Whether to serve the JSON gateway over HTTP/1.1.</summary>
     public bool EnableGateway { get; init; } = true;
 
-    /// <summary>Origins whose pages may read responses in a browser; * for all.</summary>
+    /// <summary>
+    /// The origins of the web pages that may call this member from a browser (CORS). A * or an empty list allows all, except for
+    /// requests with a client certificate.
+    /// </summary>
     public IReadOnlyList<string> CorsOrigins { get; init; } = ["*"];
 
-    /// <summary>Host names that are accepted in requests without TLS; * for all.</summary>
+    /// <summary>
+    /// The names that are accepted in the Host header of HTTP requests without TLS, against DNS rebinding; * for all. gRPC calls
+    /// are not checked.
+    /// </summary>
     public IReadOnlyList<string> HostWhitelist { get; init; } = ["*"];
 
-    /// <summary>Whether to log every unary call, not only slow ones.</summary>
+    /// <summary>
+    /// Whether to log every unary call, not only slow ones. Those that are not slow are logged at the debug level.
+    /// </summary>
     public bool LogsCalls { get; init; }
 
     /// <summary>Unary calls that take longer than this are logged with a warning.</summary>

@@ -26,7 +26,10 @@ internal static class CallMetadata
     public static X509Certificate2? CertificateOf(ServerCallContext call) =>
         call is GrpcCall grpc ? grpc.Stream.Tls?.ClientCertificate : HttpOf(call).Connection.ClientCertificate;
 
-    /// <summary>Returns the caller's token without its scheme; null if there is none.</summary>
+    /// <summary>
+    /// Returns the authentication token from the call's metadata "token" or else "authorization", without a leading "Bearer ";
+    /// null if there is none.
+    /// </summary>
     public static string? TokenOf(ServerCallContext call)
     {
         string? token = call is GrpcCall { Stream.Head.Token: null } ? null
@@ -41,6 +44,9 @@ internal static class CallMetadata
     public static string WithoutScheme(string token) =>
         token.StartsWith("Bearer ", StringComparison.Ordinal) ? token["Bearer ".Length..] : token;
 
-    /// <summary>Whether the client's deadline has passed. The tolerance covers timers that fire slightly early.</summary>
+    /// <summary>
+    /// Whether the client's deadline has passed. It counts as passed 20 ms early, because the timer that cancels the call may
+    /// fire slightly before it.
+    /// </summary>
     public static bool IsOverdue(ServerCallContext call) => call.Deadline.AddMilliseconds(-20) <= DateTime.UtcNow;
 }

@@ -9,8 +9,8 @@ using Quorate.Server.Replication;
 namespace Quorate.Server.Api.Calls;
 
 /// <summary>
-/// Applies the rules that the table <see cref="RpcMethod.All"/> has for a method to each of its calls, whether they arrive as
-/// gRPC or as JSON (spec 02 §12). It checks the member's state and then the caller, runs the handler, and translates its errors.
+/// Runs the calls of one method, whether they arrive as gRPC or as JSON (spec 02 §12). It checks the member's state and then the
+/// caller, as the method's entry in <see cref="RpcMethod.All"/> demands, runs the handler, and translates its errors.
 /// </summary>
 internal sealed class CallRules(string fullName, ServiceContext services)
 {
@@ -19,7 +19,8 @@ internal sealed class CallRules(string fullName, ServiceContext services)
 
     /// <summary>
     /// Refuses a call that this member cannot serve in its present state: it has diverged, is a learner, or lacks the leader that
-    /// the caller requires. No other rule applies to Range, Put, DeleteRange and Txn, so their fast paths call only this method.
+    /// the caller requires. Range, Put, DeleteRange and Txn bypass <c>RunAsync</c> for speed and call only this method, because
+    /// <c>KvService</c> identifies their callers itself.
     /// </summary>
     public void CheckMember(object? request, ServerCallContext call)
     {
@@ -55,8 +56,8 @@ internal sealed class CallRules(string fullName, ServiceContext services)
 
             if (_method.Right == RpcRight.User)
             {
-                // Check the caller again. These methods take time to compute their reports, which may therefore contain data that
-                // was written after the caller's token was revoked.
+                // Check the caller again. The methods that require RpcRight.User compute reports, such as the space usage. That
+                // takes time, so a report may contain data that was written after the caller's token was revoked.
                 await CheckCallerAsync(call).ConfigureAwait(false);
             }
 

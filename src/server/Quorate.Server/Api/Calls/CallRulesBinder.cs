@@ -11,8 +11,9 @@ namespace Quorate.Server.Api.Calls;
 internal sealed class CallRulesBinder(ServiceBinderBase binder, ServiceContext services) : ServiceBinderBase
 {
     /// <remarks>
-    /// A native executable builds the types that a generic virtual method uses at run time, for each pair of type arguments. That
-    /// would be a large part of a member's start. So unary methods are passed on with <see cref="IMessage"/> as both types.
+    /// A Native AOT executable builds the types that a generic virtual method such as this one uses at run time, for each pair of
+    /// type arguments. That would take a large part of a member's startup time. So all unary methods are passed to the inner
+    /// binder with <see cref="IMessage"/> as both their request and their response type.
     /// </remarks>
     public override void AddMethod<TRequest, TResponse>(
         Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse>? handler) =>

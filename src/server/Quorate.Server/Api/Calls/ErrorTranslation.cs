@@ -10,8 +10,8 @@ internal static class ErrorTranslation
     {
         RpcException => error,
 
-        // etcd's Go client retries a write at another endpoint only after certain error texts. This is one of them, and "no
-        // leader" is not, so a member with a full disk uses it to send the client elsewhere.
+        // A member that waits for disk space refuses calls with "no leader", after which etcd's Go client does not retry a write.
+        // It does retry at another endpoint after the text below, so Go clients get that text instead.
         EtcdException etcd when EtcdErrors.IsOutOfSpace(etcd) && CallMetadata.IsFromGo(call) =>
             new RpcException(new Status(StatusCode.Unavailable, "there is no connection available")),
         EtcdException etcd => new RpcException(new Status(etcd.Code, etcd.Message), EtcdException.TrailersOf(etcd.Advice)),
@@ -22,9 +22,9 @@ internal static class ErrorTranslation
     };
 
     /// <summary>
-    /// Translates an exception of a particular method. etcd's Lock and Election services report their own errors with the code
-    /// Unknown (spec 03 §1), and so does this. Errors after which a client should wait or try another member keep their codes,
-    /// because clients decide by the code whether to retry.
+    /// Translates an exception of a particular method. etcd's Lock and Election services, the only ones whose names begin with
+    /// "/v3", report their own errors with the code Unknown (spec 03 §1), and so does this. Errors after which a client should
+    /// wait or try another member keep their codes, because clients decide by the code whether to retry.
     /// </summary>
     public static Exception Translate(RpcMethod method, Exception error, ServerCallContext call) =>
         error is EtcdException etcd && method.FullName.StartsWith("/v3", StringComparison.Ordinal) && !InvitesRetry(etcd)

@@ -31,7 +31,8 @@ internal sealed class GatewayCall : ClientCall
     }
 
     /// <summary>
-    /// Registers the call among those that the server waits for when it stops; null if it does not wait for this call.
+    /// This call's entry in the count of calls that a stopping server waits for. It is null for streams and for Lock and Campaign
+    /// calls, which are not in that count.
     /// </summary>
     public GatewayCallCounter.Call? Work { get; init; }
 
@@ -87,20 +88,22 @@ internal sealed class GatewayCall : ClientCall
     }
 
     /// <summary>
-    /// Creates an empty reservation in the memory budget for a response. If the budget evicts it, the HTTP request is aborted.
+    /// Creates an empty reservation in the memory budget for a response. If the budget evicts it to give its memory to another
+    /// call, the HTTP request is aborted.
     /// </summary>
     public Reservation ReserveOutput() =>
         Account.Reserve(_http.Features.Get<IHttpRequestLifetimeFeature>() is { } request ? request.Abort : null);
 
     /// <summary>
-    /// Sends what was written of the response, and counts it in the memory budget while it waits for the client. If memory is
-    /// short, the request is aborted, because written output cannot be taken back.
+    /// Sends what was written of the response, and unless that is little, counts it in the memory budget while it waits for the
+    /// client. If memory is short, the request is aborted, because written output cannot be taken back.
     /// </summary>
     public async Task FlushAsync(CancellationToken cancellation)
     {
         PipeWriter output = _http.Response.BodyWriter;
 
-        // Quorate's HTTP/2 server counts its output in the budget by itself, so only Kestrel's output is counted here.
+        // A ResponseBody belongs to Quorate's HTTP/2 server, which counts its output in the memory budget by itself. So only
+        // Kestrel's output is counted here.
         long size = output is not ResponseBody && output.CanGetUnflushedBytes ? output.UnflushedBytes : 0;
         Task flushing = output.FlushAsync(cancellation).AsTask();
         using Reservation? held = flushing.IsCompleted || size <= GrpcStreamBase.SmallResponse ? null : ReserveOutput();
@@ -113,8 +116,11 @@ internal sealed class GatewayCall : ClientCall
         NoteProgress();
     }
 
-    /// <summary>Writes a response piece by piece, as the client takes them. The caller flushes the last piece.</summary>
-    /// <param name="writePiece">Returns false after the last piece.</param>
+    /// <summary>
+    /// Writes a response piece by piece, and flushes each piece before it writes the next, so that a slow client holds little
+    /// memory. The caller must flush the last piece.
+    /// </summary>
+    /// <param name="writePiece">Writes the next piece to the response, and returns false if that was the last.</param>
     public async Task WritePiecesAsync(Func<bool> writePiece, CancellationToken cancellation)
     {
         const int PieceCost = 16;

@@ -11,7 +11,9 @@ internal sealed class GatewayCallCounter
     private int _sending;
     private long _progressAt;
 
-    /// <param name="patience">How long a client may make no progress.</param>
+    /// <param name="patience">
+    /// Calls that are sending their responses stop counting as work once none of them has made progress for this long.
+    /// </param>
     public bool HasWork(TimeSpan patience) =>
         Volatile.Read(ref _working) > 0
         || (Volatile.Read(ref _sending) > 0
@@ -32,7 +34,10 @@ internal sealed class GatewayCallCounter
             Interlocked.Increment(ref counter._working);
         }
 
-        /// <summary>Records that the response has begun, or that the client has received another part of it.</summary>
+        /// <summary>
+        /// Records that the response has begun, or that another part of it was flushed to the client. The first time, this moves
+        /// the call from the count of those being handled to the count of those sending.
+        /// </summary>
         public void Progress()
         {
             Volatile.Write(ref _counter._progressAt, Environment.TickCount64);

@@ -9,8 +9,8 @@ using Quorate.Server.Recording;
 namespace Quorate.Server.Api.Calls;
 
 /// <summary>
-/// Follows the calls of one method, whether they arrive as gRPC or as JSON. It makes one record of each, for the metrics, the
-/// trace, the log and the <see cref="CallRecorder"/> (spec 06 §12.6, §15.5, §16).
+/// Records the calls of one method, whether they arrive as gRPC or as JSON. When a call ends, it makes one <c>FinishedCall</c> of
+/// it, which feeds the metrics, the trace, the log and the <see cref="CallRecorder"/> (spec 06 §12.6, §15.5, §16).
 /// </summary>
 internal sealed class MethodCallRecorder(IMethod method, MemberMetrics all, ServiceContext context)
 {
@@ -19,13 +19,14 @@ internal sealed class MethodCallRecorder(IMethod method, MemberMetrics all, Serv
     private readonly string _name = method.Name;
 
     /// <summary>
-    /// Whether this is the Watch method. The load of its responses is counted by the watch service instead, which knows the keys
-    /// of the events.
+    /// Whether this is the Watch method. Its responses are added to the load statistics not here but by <c>WatchSender</c>, which
+    /// knows the keys of the events.
     /// </summary>
     private readonly bool _isWatch = method.ServiceName == "etcdserverpb.Watch";
 
     /// <summary>
-    /// Whether the method is a stream that may last for days. Its load is then counted with each message, not when the call ends.
+    /// Whether the method is a stream that may last for days. It is then added to the load statistics with each message, not when
+    /// the call ends.
     /// </summary>
     private readonly bool _isLongLivedStream = RpcMethod.All[method.FullName].IsLongLivedStream;
 
@@ -33,7 +34,9 @@ internal sealed class MethodCallRecorder(IMethod method, MemberMetrics all, Serv
 
     public bool IsUnary => _metrics.IsUnary;
 
-    /// <summary>Whether calls last until the client or another call ends them.</summary>
+    /// <summary>
+    /// Whether a call can last indefinitely, because it is a stream such as a watch, or waits for a lock or an election.
+    /// </summary>
     public bool IsLongLived => _isLongLivedStream || _waitsForOthers;
 
     /// <param name="version">The API version that the client has sent; null if it has sent none.</param>
@@ -111,7 +114,8 @@ internal sealed class MethodCallRecorder(IMethod method, MemberMetrics all, Serv
         CallKinds kinds = _classifier.KindsOf(intent, keys, status, call.Result is not null, call.Proposal is not null)
             | (duration > context.Options.SlowCall && !IsLongLived ? CallKinds.Slow : CallKinds.None);
 
-        // A transaction that went through the Raft log, but whose comparisons chose a branch that writes nothing.
+        // An idle transaction was proposed to the Raft log and has a result, but no intent to write: the branch that its
+        // comparisons chose contains no write.
         bool isIdleTxn = intent == CallKinds.None && call is { Proposal: not null, Result: not null, Request: TxnRequest };
 
         // Record the error's text only if it is one of the known, fixed messages. Other errors may quote the request, including

@@ -7,7 +7,9 @@ using Quorate.Server.Recording;
 
 namespace Quorate.Server.Api.Calls;
 
-/// <summary>Creates trace spans for requests, within the span of their call (spec 06 §16).</summary>
+/// <summary>
+/// Creates the trace spans of clients' calls, and within them the spans of their requests, such as a put (spec 06 §16).
+/// </summary>
 internal static class RequestSpans
 {
     /// <summary>
@@ -17,7 +19,10 @@ internal static class RequestSpans
 
     private static readonly ActivitySource s_source = new(Source);
 
-    /// <summary>Whether the current call has a span.</summary>
+    /// <summary>
+    /// Whether the running code belongs to a traced call, which shows in the current <c>Activity</c> being one of the server's
+    /// spans.
+    /// </summary>
     public static bool IsTraced => Activity.Current?.Source.Name == Source;
 
     /// <summary>Starts the span of a client's call; returns null if tracing is off or this call is not sampled.</summary>
@@ -49,7 +54,8 @@ internal static class RequestSpans
             span.SetTag("net.sock.peer.port", client.Port);
         }
 
-        // Only failures of the server count as errors. A client's request for something that does not exist is none.
+        // Only codes that indicate a failure of the server mark the span as an error. Codes that blame the request, such as
+        // NotFound, do not.
         if (call.Outcome is StatusCode.Unknown or StatusCode.DeadlineExceeded or StatusCode.Unimplemented
             or StatusCode.Internal or StatusCode.Unavailable or StatusCode.DataLoss)
         {
@@ -78,7 +84,7 @@ internal static class RequestSpans
         _ => null,
     };
 
-    /// <summary>Adds an event to the span of the current request.</summary>
+    /// <summary>Adds an event with this name to the current span. It does nothing if the call is not traced.</summary>
     public static void Mark(string moment)
     {
         if (IsTraced)

@@ -58,9 +58,9 @@ internal static class RequestValidation
     }
 
     /// <summary>
-    /// Limits the total number of comparisons and operations in a transaction, including all nested ones. etcd's limit applies to
-    /// each level separately, so deep nesting multiplies it, and every member would have to parse the huge result. The total is
-    /// high enough that a transaction with one level of nesting always passes.
+    /// Throws if a transaction has too many parts, that is, comparisons and operations, including all nested ones. etcd limits
+    /// only the length of each list, so deep nesting multiplies the total, and every member would have to parse the huge result.
+    /// The maximum is so high that a transaction with one level of nesting passes whenever it keeps etcd's limit.
     /// </summary>
     public static void CheckParts(int parts, int maxOperations)
     {
@@ -70,7 +70,10 @@ internal static class RequestValidation
         }
     }
 
-    /// <summary>Whether a transaction only reads, so that it does not have to go through the log.</summary>
+    /// <summary>
+    /// Whether both branches of a transaction contain only ranges, so that it does not have to go through the Raft log. As in
+    /// etcd, a nested transaction counts as a write even if it only reads.
+    /// </summary>
     public static bool IsReadOnly(TxnRequest request) =>
         OnlyReads(request.Success, isSerializable: false) && OnlyReads(request.Failure, isSerializable: false);
 
@@ -144,8 +147,8 @@ internal static class RequestValidation
                 or RequestOp.RequestOneofCase.RequestDeleteRange ? 1 : 0;
         }
 
-        // Only a branch with several puts, a deletion or a nested transaction gets the full check, which allocates sets of keys.
-        // Most transactions write a single key, and skip it.
+        // Only a branch with several puts, a deletion or a nested transaction gets the full check for keys that are written
+        // twice, which allocates sets of keys. Most transactions write a single key, and skip it.
         if (others > 0 || puts > 1)
         {
             CheckDuplicates(branch, out _, out _);

@@ -26,14 +26,14 @@ namespace Quorate.Server.Api;
 public sealed partial class ServiceContext(IMember member, ApiOptions options)
 {
     /// <summary>
-    /// The memory for which a large read is admitted, in bytes: twice what it needs while it is planned and sent. It does not
-    /// depend on the size of the response, whose pairs are copied straight from the database.
+    /// The bytes that a large read asks the memory budget to admit: twice what it needs while its rows are found and sent. The
+    /// amount does not depend on the size of the response, whose key-value pairs are copied straight from the database.
     /// </summary>
     private const int ListSize = 32 * 1024;
 
     /// <summary>
-    /// The maximum number of times that one write is proposed. It is proposed again whenever a change of users or roles is
-    /// applied before it.
+    /// The maximum number of times that one write is proposed. <c>FinishProposalAsync</c> proposes a write again if it was
+    /// refused only because a change of users or roles was applied before it.
     /// </summary>
     private const int MaxProposals = 20;
 
@@ -54,7 +54,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     /// </summary>
     internal Accounts Accounts => AccountFinder.Accounts;
 
-    /// <summary>Finds the account of each call.</summary>
+    /// <summary>Finds the account in <c>Accounts</c> to which a call's processor time and memory are charged.</summary>
     internal AccountFinder AccountFinder { get; } = new(options.Accounts
         ?? new Accounts(FairScheduler.Shared, MemoryBudget.Within(member.Options.Heap, MaxReceiveBytesOf(member)))
         {
@@ -76,11 +76,15 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     internal CallRecorder Calls { get; } = new(member, options.Audit);
 
     /// <summary>
-    /// Number of running calls that end only when the client or the server ends them. Includes those with unsent data.
+    /// The number of running calls that can last indefinitely, such as watches and Lock calls. A stopping server waits for it to
+    /// reach zero. A gRPC call that has ended still counts until its output is sent, for at most half a second.
     /// </summary>
     public int EndlessCalls => Volatile.Read(ref _endlessCalls);
 
-    /// <summary>Cancelled when the server begins to close its client listeners. The member still accepts proposals.</summary>
+    /// <summary>
+    /// Cancelled when the server begins to close its client listeners. The member still accepts proposals at that point, so
+    /// ending calls can clean up.
+    /// </summary>
     internal CancellationToken Stopping => _stopping.Token;
 
     internal LeaderLossNotifier LeaderLoss => LazyInitializer.EnsureInitialized(ref _leaderLoss, () => new(
@@ -89,7 +93,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     /// <summary>Calls of the JSON gateway that the server waits for when it stops.</summary>
     internal GatewayCallCounter GatewayWork { get; } = new();
 
-    /// <summary>The maximum size of a received message, in bytes.</summary>
+    /// <summary>The maximum size of a message from a client, in bytes: --max-request-bytes plus 512 KiB.</summary>
     public int MaxReceiveBytes => MaxReceiveBytesOf(member);
 
     public ResponseHeader Header(long revision) => new()
@@ -100,7 +104,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         Revision = revision,
     };
 
-    /// <summary>Creates a header with the current revision.</summary>
+    /// <summary>Creates a response header with this member's current revision.</summary>
     public ResponseHeader Header() => Header(member.Keyspace.Revision);
 
     public ResponseHeader Fill(ResponseHeader? header)
@@ -112,7 +116,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         return header;
     }
 
-    /// <summary>Fills in the header of a response of the KV service.</summary>
+    /// <summary>Sets the cluster ID, member ID and Raft term in the header of a KV response, and keeps its revision.</summary>
     public void FillHeader(Google.Protobuf.IMessage response) => Fill(response switch
     {
         PutResponse put => put.Header,
@@ -123,7 +127,8 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     });
 
     /// <summary>
-    /// Returns an error with the code that the member's version uses. Before 3.6, some codes differ (spec 02 §13).
+    /// Returns the error with the status code of the etcd version that the member emulates: unchanged from 3.6 on, and with
+    /// UNAVAILABLE before. Use it only for errors whose code differs in that way (spec 02 §13).
     /// </summary>
     public EtcdException AsOfVersion(EtcdException error) =>
         member.Options.CompatVersion >= new Version(3, 6) ? error : new EtcdException(StatusCode.Unavailable, error.Message);
@@ -132,12 +137,13 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         member.Options.Log?.Invoke(level, message, fields);
 
     /// <summary>
-    /// Returns the authenticated caller (spec 03 §6.6); null while auth is off, or if the call is not authenticated.
+    /// Returns the authenticated caller (spec 03 §6.6); null while auth is off, or if the call has neither a token nor a
+    /// certificate that names a user. Throws if its token or certificate is refused.
     /// </summary>
     public async ValueTask<AuthInfo?> CallerAsync(ServerCallContext call)
     {
-        // Catch up first if the token may come from a login that this member has not applied. This precedes the check below,
-        // because the member may not even have applied the entry that turned authentication on.
+        // Catch up with the leader first if the token may come from a login that this member has not applied. This precedes the
+        // check of IsEnabled, because the member may not even have applied the entry that turned authentication on.
         string? token = CallMetadata.TokenOf(call);
         if (member.MayLackLogin(token))
         {
@@ -151,8 +157,8 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
 
         if (token is not null)
         {
-            // Attribute the call to its user now. That may have been impossible when it arrived, if this member did not know the
-            // token yet.
+            // Record the user in the call, for the load statistics and the audit log. That may have been impossible when it
+            // arrived, if this member did not know the token yet.
             AuthInfo? user = member.Auth.Resolve(token);
             if (user is not null && call is ClientCall client)
             {
@@ -187,7 +193,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     /// </summary>
     internal bool AcceptsCertified(string name) => !options.RequiresKnownUser || member.Auth.View.Users.ContainsKey(name);
 
-    /// <summary>Returns the account that a call is charged to.</summary>
+    /// <summary>Returns the account to which a call's processor time and memory are charged.</summary>
     internal Account AccountOf(ServerCallContext call) =>
         call is ClientCall client ? client.Account : Accounts.Of(call.Peer);
 
@@ -196,7 +202,10 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     /// </summary>
     internal static Caller OriginOf(ServerCallContext call) => (call as ClientCall)?.Caller ?? Caller.None;
 
-    /// <summary>Returns the user name from the caller's certificate, if certificates identify users; otherwise null.</summary>
+    /// <summary>
+    /// Returns the common name in the caller's certificate. Returns null if there is no certificate, if certificates do not
+    /// identify users, or if the call came through the JSON gateway, which ignores them.
+    /// </summary>
     public string? CertifiedNameOf(ServerCallContext call) =>
         options.ClientCertAuth && call is not GatewayCall && CallMetadata.CertificateOf(call) is { } certificate
             ? CommonName.Of(certificate)
@@ -261,8 +270,9 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     }
 
     /// <summary>
-    /// Plans a response, that is, determines which rows it contains and how large it is, without copying them. Unless it is
-    /// small, this waits for memory admission and runs in turns of the fair scheduler. If it fails, the response is disposed.
+    /// Plans a response, that is, determines which rows it contains and how large it is, without copying them. If that takes more
+    /// than a little work, this waits until the memory budget admits the call, and continues in turns of the fair scheduler. If
+    /// planning fails, the response is disposed.
     /// </summary>
     internal async ValueTask<LazyResponse> PlanAsync(LazyResponse response, ServerCallContext call)
     {
@@ -294,8 +304,8 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         where T : class => ProposeAsync<T>(request, caller, null, cancellation);
 
     /// <summary>
-    /// Proposes a request on behalf of a call, which shares the member fairly with the calls of other accounts. If the call ends
-    /// while the request is still queued, it is never proposed.
+    /// Proposes a request for a client's call, and returns its response once it has been applied. The request is queued fairly
+    /// among those of other callers. If the call ends while the request is still queued, it is never proposed.
     /// </summary>
     internal ValueTask<T> ProposeAsync<T>(InternalRaftRequest request, AuthInfo? caller, ServerCallContext call)
         where T : class => ProposeAsync<T>(request, caller, call as ClientCall, UnpolledTokenOf(call));
@@ -339,8 +349,9 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     }
 
     /// <summary>
-    /// Throws an error and raises the NOSPACE alarm if the request does not fit the quota (spec 02 §9). This check comes before
-    /// all others, even that for an empty key.
+    /// Throws an error and raises the NOSPACE alarm if the request does not fit the quota (spec 02 §9). The cost is the request's
+    /// estimated size in the database, in bytes. Services call this before they validate the request, so NOSPACE takes precedence
+    /// even over an empty key.
     /// </summary>
     public void CheckQuota(long cost)
     {
@@ -351,8 +362,8 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
             throw EtcdErrors.NoSpace;
         }
 
-        // Refuse early while the disk is full. The applier would refuse the request too, but only after it had taken space in the
-        // log.
+        // Refuse early while the disk is full and a NOSPACE alarm is active. The applier would refuse the request too, but only
+        // after it had taken space in the log.
         if (cost > 0 && member.Options.Disk is { HasSpace: false } && member.Alarms.Any(each => each.Alarm == AlarmType.Nospace))
         {
             throw EtcdErrors.NoSpace;
@@ -377,9 +388,9 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     /// <summary>
     /// Waits for a proposal, and proposes it again if a change of users or roles was applied before it. An entry carries the auth
     /// revision at which its caller was identified, and every member refuses it without any effect if that revision is outdated
-    /// (spec 03 §6.5). So repeating it cannot apply it twice. It gets the new revision only if the caller has lost no right and
-    /// no token up to that revision. A revocation that comes later makes the new entry outdated in turn, so no write slips past a
-    /// revocation.
+    /// (spec 03 §6.5). So repeating it cannot apply it twice. The new entry gets the current auth revision only if the caller has
+    /// lost no right and no token up to that revision. A revocation that comes later makes the new entry outdated in turn, so no
+    /// write slips past a revocation.
     /// </summary>
     private async ValueTask<T> FinishProposalAsync<T>(InternalRaftRequest request, AuthInfo? caller, long start,
         ValueTask<object> outcome, ClientCall? call, CancellationToken cancellation)

@@ -22,7 +22,7 @@ internal static class SlowCallLog
             return;
         }
 
-        // For calls that do not access keys, the log contains no details of their messages.
+        // Only calls of Range, Put, DeleteRange and Txn are logged with details. Others get -1 as their counts and sizes.
         bool isOfKeys = call.Request is RangeRequest or PutRequest or DeleteRangeRequest or TxnRequest;
         object? response = (call.Result as LazyResponse)?.Message ?? call.Result;
         int operations = call.Request is PutRequest ? 1 : (response as TxnResponse)?.Responses.Count ?? 0;

@@ -3,14 +3,14 @@ using Google.Protobuf;
 namespace Quorate.Server.Api.Calls;
 
 /// <summary>
-/// The keys that the deletions of a transaction cover, as sorted ranges that do not overlap. As in etcd, a range without an end
-/// covers nothing here (spec 02 §5.3).
+/// The keys that the deletions of a transaction cover, as sorted ranges that do not overlap. As in etcd, the end "\0", which
+/// elsewhere means "all keys from the start on", is compared literally here, so such a range covers nothing (spec 02 §5.3).
 /// </summary>
 internal sealed class TxnDeleteRanges
 {
     private readonly List<(ByteString Start, ByteString End)> _ranges = [];
 
-    /// <param name="end">Exclusive; empty for a single key.</param>
+    /// <param name="end">The exclusive end of the deleted range; empty if only the key <c>start</c> is deleted.</param>
     public void Add(ByteString start, ByteString end)
     {
         end = end.IsEmpty ? ByteString.CopyFrom([.. start.Span, 0]) : end;

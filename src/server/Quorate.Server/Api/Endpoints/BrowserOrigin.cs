@@ -6,8 +6,9 @@ namespace Quorate.Server.Api.Endpoints;
 internal static class BrowserOrigin
 {
     /// <summary>
-    /// Returns the origin of the page. It is empty if the client is not a browser or the user has followed a link, and "null" if
-    /// the page hides its origin.
+    /// Returns the origin of the page that caused the request, or "null" if the page hides it. It is empty if the request has no
+    /// Origin header and is not marked as a load by another origin's page, as when the client is no browser or the user has
+    /// followed a link.
     /// </summary>
     public static string Of(HttpRequest request)
     {
@@ -31,7 +32,8 @@ internal static class BrowserOrigin
     }
 
     /// <summary>
-    /// Whether the list contains an origin. Browsers omit the scheme's default port, but the list has to contain it.
+    /// Whether the list contains an origin, as it is or with its scheme's default port added. Browsers omit that port, whereas
+    /// the URLs in the list may spell it out.
     /// </summary>
     public static bool IsListed(string origin, IReadOnlyList<string> origins) =>
         origins.Contains(origin)

@@ -10,10 +10,15 @@ using Quorate.WebConsole;
 
 namespace Quorate.Server.Api.Endpoints;
 
-/// <summary>Serves the <see cref="ConsoleRoutes"/> on a member, with the rights of the caller's token.</summary>
+/// <summary>
+/// Serves the web console's JSON requests (<see cref="ConsoleRoutes"/>) on a member, with the rights of the caller's token.
+/// </summary>
 internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dispatcher)
 {
-    /// <summary>The maximum number of concurrent requests of each <see cref="CallerGroup"/>.</summary>
+    /// <summary>
+    /// The maximum number of concurrent requests of each <see cref="CallerGroup"/>: root, other users, and callers without a
+    /// login. Further requests get the status 429.
+    /// </summary>
     private const int MaxInFlight = 32;
 
     private readonly ConsoleClientFactory _clients = new(services.MaxReceiveBytes, services.Accounts.Supervisor);

@@ -85,8 +85,8 @@ internal sealed class ConsoleEndpoints
             .Select(row => (row.Path, row.Sum.Calls - row.Sum.Writes, row.Sum.Writes, row.Sum.Bytes));
 
     /// <summary>
-    /// Whether the request's client certificate identifies a user, which can then replace a token. "etcdutl undo --time" and
-    /// "etcdctl console" may authenticate in this way.
+    /// Whether the request's client certificate identifies a user. The routes for load and revisions then need no token. "etcdutl
+    /// undo --time" and "etcdctl console" may authenticate in this way.
     /// </summary>
     private bool IsCertified(HttpContext context) => _services.Options.ClientCertAuth
         && context.Connection.ClientCertificate is { } certificate && CommonName.Of(certificate) is [_, ..] user

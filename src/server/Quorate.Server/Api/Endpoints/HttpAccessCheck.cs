@@ -34,8 +34,9 @@ internal static class HttpAccessCheck
             return false;
         }
 
-        // The JSON gateway ignores the user name in a client certificate, and as in etcd such requests are refused to make that
-        // clear. Requests of the console are exempt, because it asks for a login anyway.
+        // The JSON gateway ignores the user name in a client certificate. As in etcd, a request with such a name is refused, so
+        // that the client does not believe it is logged in. Requests from a page that this or another member has served are
+        // exempt: that page is the console, which asks for a login anyway.
         string origin = BrowserOrigin.Of(context.Request);
         bool isOfMember = origin.Length > 0
             && BrowserOrigin.IsListed(origin, [.. services.Member.Cluster.Sorted.SelectMany(member => member.ClientUrls)]);
@@ -51,7 +52,8 @@ internal static class HttpAccessCheck
 
         IReadOnlyList<string> origins = services.Options.CorsOrigins;
 
-        // A browser presents its client certificate for pages of every origin, so the wildcard must not cover such requests.
+        // A browser presents its client certificate for pages of every origin, so allowing all origins (--cors=*) must not cover
+        // a page's request that carries a certificate.
         bool isOpen = (origins.Count == 0 || origins.Contains("*"))
             && (origin.Length == 0 || context.Connection.ClientCertificate is null);
 
@@ -59,7 +61,8 @@ internal static class HttpAccessCheck
         bool isListed = isOfMember || (!isOpen && origin.Length > 0 && BrowserOrigin.IsListed(origin, origins));
         if (!isOpen && origin.Length > 0 && !isListed && !isConsole && context.Request.Method != "OPTIONS")
         {
-            // Refuse every kind of request: browsers send a simple POST or open a WebSocket without a CORS preflight.
+            // Refuse the request itself, because withholding the CORS headers is not enough: browsers send a simple POST or open
+            // a WebSocket without a CORS preflight.
             services.Log(LogLevel.Warn, "rejecting a browser's request from another origin", ("origin", origin), ("path", path));
             await HttpEndpoints.TextAsync(context, StatusCodes.Status403Forbidden,
                 $"requests of pages from {origin} are not allowed here; --cors lists the origins that are\n");

@@ -18,11 +18,14 @@ namespace Quorate.Server.Api;
 public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
 {
     /// <summary>
-    /// The checks of /livez: etcd's, followed by Quorate's own, which here fails only for stalls that a restart would cure.
+    /// The checks of /livez: etcd's serializable_read, and Quorate's check that the member's work makes progress. In /livez, the
+    /// latter fails only for stalls that a restart would cure.
     /// </summary>
     private static readonly string[] s_liveness = ["serializable_read", Stall.Progress];
 
-    /// <summary>The checks of /readyz: etcd's, followed by Quorate's own.</summary>
+    /// <summary>
+    /// The checks of /readyz: etcd's four, followed by Quorate's checks for a stalled disk, log output or progress of writes.
+    /// </summary>
     private static readonly string[] s_readiness =
         ["data_corruption", "serializable_read", "linearizable_read", "non_learner", .. Stall.Parts];
 
@@ -73,7 +76,7 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
 
     /// <summary>
     /// Redirects a path with empty segments to the one without them. Clients produce such paths when they join
-    /// <c>http://host:2379/</c> and <c>/health</c>.
+    /// <c>http://host:2379/</c> and <c>/health</c>. Returns false, and does nothing, if the path has no empty segment.
     /// </summary>
     public static bool TryRedirect(HttpContext context)
     {
@@ -192,8 +195,8 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
             string? failure = await CheckAsync(check, isLiveness: checks == s_liveness, context.RequestAborted);
             metrics.CountCheck(type, check, failure is null);
 
-            // A stalled log output is only a warning. The log collector can fail for all members at once, which must not take the
-            // whole cluster out of service.
+            // A stalled log output is only a warning, unless the request names this check alone. The log collector can fail for
+            // all members at once, which must not take the whole cluster out of service.
             bool onlyWarns = single is null && check == Stall.LogOutput;
             failed |= failure is not null && !onlyWarns;
             lines.Append(failure switch

@@ -21,7 +21,9 @@ namespace Quorate.Server.Api.Gateway;
 /// </summary>
 internal abstract class GatewayMethod(IMethod method, MethodCallRecorder recorder)
 {
-    /// <summary>Escapes only what JSON requires.</summary>
+    /// <summary>
+    /// The options for writing responses. The relaxed encoder leaves HTML characters and most non-ASCII text unescaped.
+    /// </summary>
     public static readonly JsonWriterOptions JsonOptions = new()
     {
         Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping,
@@ -105,7 +107,10 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
         return _parse(bytes);
     }
 
-    /// <summary>Sets the headers of a successful response, unless they are sent already.</summary>
+    /// <summary>
+    /// Sets the headers of a successful response, unless they are sent already. It also records the call's progress for a
+    /// stopping server, and prepares the chunked body of a stream.
+    /// </summary>
     protected void BeginAnswer(HttpContext http, GatewayCall call)
     {
         call.Work?.Progress();
@@ -124,7 +129,10 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
         }
     }
 
-    /// <summary>Writes a message at the client's pace; for a stream, as a line. The caller flushes the last piece.</summary>
+    /// <summary>
+    /// Converts a response to JSON and writes it in pieces, as fast as the client receives them. For a stream, the JSON is
+    /// wrapped in a line <c>{"result":…}</c>. The caller must flush the last piece.
+    /// </summary>
     protected async Task WriteAsync(HttpContext http, GatewayCall call, TResponse response, CancellationToken cancellation)
     {
         var message = (IMessage)response;
@@ -199,7 +207,8 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
             }
             catch (RpcException error) when (error.StatusCode == StatusCode.InvalidArgument)
             {
-                // A malformed request ends the sequence without an error (spec 01 §5.3).
+                // A malformed request ends the stream of requests without an error, as if the client had finished sending
+                // (spec 01 §5.3).
                 return false;
             }
         }

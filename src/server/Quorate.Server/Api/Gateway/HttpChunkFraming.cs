@@ -13,8 +13,9 @@ namespace Quorate.Server.Api.Gateway;
 internal static class HttpChunkFraming
 {
     /// <summary>
-    /// Takes over the framing, unless the protocol has no chunks or middleware has replaced the server's body. Then the other
-    /// methods write nothing.
+    /// Takes over the writing of chunks from Kestrel. It does not if the protocol is not HTTP/1.1, or if middleware has replaced
+    /// Kestrel's response body (Kestrel's own is also its response feature). In these cases the other methods of this class write
+    /// nothing.
     /// </summary>
     public static void BeginBody(HttpContext http)
     {

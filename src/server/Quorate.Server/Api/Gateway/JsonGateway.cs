@@ -95,7 +95,7 @@ internal sealed class JsonGateway
                 {
                     _context.AccountFinder.Open.Add(call);
 
-                    // If the connection fails, RunAsync throws, and the call is recorded with this status.
+                    // Set the status in advance: if the connection fails, RunAsync throws, and the call is recorded as cancelled.
                     status = Status.DefaultCancelled;
                     status = await RunAsync(http, method, call);
                 }
@@ -152,7 +152,8 @@ internal sealed class JsonGateway
         var body = new ArrayBufferWriter<byte>();
         using (var writer = new Utf8JsonWriter(body, GatewayMethod.JsonOptions))
         {
-            // Clients read the fields of etcd 3.5 or those of 3.6, whatever version the member reports. So both are sent.
+            // The fields of an error differ between etcd 3.5 and 3.6, and a client expects one of the two sets, whatever version
+            // the member reports. So both sets are sent.
             writer.WriteStartObject();
             if (isUnary)
             {
@@ -204,7 +205,7 @@ internal sealed class JsonGateway
     /// <summary>
     /// Parses the header Grpc-Timeout. If it is malformed, this returns the error status with which the call must be refused.
     /// </summary>
-    /// <param name="timeout">Null for no limit.</param>
+    /// <param name="timeout">The time limit of the call; null if the header is missing, zero or too large to represent.</param>
     private static Status ReadTimeout(HttpContext http, out TimeSpan? timeout)
     {
         TimeSpan given = TimeSpan.Zero;

@@ -14,10 +14,15 @@ internal struct JsonObjectScanner
     /// <summary>Whether the object has ended.</summary>
     public bool IsComplete { get; private set; }
 
-    /// <summary>Whether the input begins with something else than white space and an object.</summary>
+    /// <summary>
+    /// Whether the first byte other than white space is not an opening brace, so that the input is no JSON object.
+    /// </summary>
     public bool IsInvalid { get; private set; }
 
-    /// <summary>Scans the next piece. Returns how many of its bytes belong to the object.</summary>
+    /// <summary>
+    /// Scans the next piece of the input. Returns the number of bytes consumed: all of them, or those up to and including the
+    /// byte that ends the object or makes the input invalid.
+    /// </summary>
     public long Scan(in ReadOnlySequence<byte> bytes)
     {
         long count = 0;

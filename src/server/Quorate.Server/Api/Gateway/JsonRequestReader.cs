@@ -22,7 +22,10 @@ internal sealed class JsonRequestReader(HttpRequest http, CallMemory memory, Gat
     /// </summary>
     private const int SmallSize = 16 * 1024;
 
-    /// <summary>After reading this many bytes, the call queues behind the other work of the thread pool.</summary>
+    /// <summary>
+    /// After reading this many bytes, the call yields its thread and queues behind the other work of the thread pool, so that a
+    /// fast sender cannot keep the thread to itself.
+    /// </summary>
     private const int BytesInARow = 64 * 1024;
 
     /// <summary>
@@ -36,7 +39,8 @@ internal sealed class JsonRequestReader(HttpRequest http, CallMemory memory, Gat
     private long _inARow;
 
     /// <summary>
-    /// Reads and parses the next request. Returns null at the end of a stream, or where it contains no JSON object.
+    /// Reads and parses the next request. If the body is a stream of requests, returns null when it ends, or continues with
+    /// anything but a complete JSON object.
     /// </summary>
     /// <exception cref="RpcException">The request is too large, or memory is short.</exception>
     public async Task<T?> ReadAsync<T>(MessageReader<T> parse, CancellationToken cancellation)
@@ -76,7 +80,8 @@ internal sealed class JsonRequestReader(HttpRequest http, CallMemory memory, Gat
         }
         catch (ObjectDisposedException)
         {
-            // The request was finished before the eviction ran, so there is nothing to cancel.
+            // The request was read completely, or has failed, before the memory budget evicted its buffer. So there is nothing to
+            // cancel.
         }
     }
 
@@ -124,8 +129,8 @@ internal sealed class JsonRequestReader(HttpRequest http, CallMemory memory, Gat
         long size = Math.Min(http.ContentLength ?? (received <= SmallSize ? 0 : limits.MaxReceiveBytes), limits.MaxJsonBytes);
         if (memory.AdmitAsync(CallMemory.RequestCopies * size) is { IsCompleted: false } admission)
         {
-            // While the call waits for admission, the server keeps receiving its body. Quorate's HTTP/2 server counts those bytes
-            // in the budget, but Kestrel does not, so reserve Kestrel's read-ahead here.
+            // While the call waits for admission, the server keeps receiving its body. Quorate's HTTP/2 server, whose reader is a
+            // RequestBody, counts those bytes in the budget, but Kestrel does not, so reserve Kestrel's read-ahead here.
             long ahead = _body is RequestBody ? 0 : Math.Min(size, HttpListeners.ReadAhead);
             using Reservation held = memory.Account.Reserve(evict: null);
             if (!held.TryAdd(ahead, memory.Account.Budget.StreamHeadroom))

@@ -17,7 +17,10 @@ internal sealed class KvGatewayMethod<TRequest, TResponse>(
     where TRequest : class
     where TResponse : class
 {
-    /// <summary>Responses up to this size in bytes are written at once, and need no memory from the budget.</summary>
+    /// <summary>
+    /// A response up to this protobuf size in bytes fits into one piece of JSON, so it is written at once and sending it needs no
+    /// memory from the budget.
+    /// </summary>
     private const int SmallSize = 2048;
 
     public override async Task CallAsync(HttpContext http, GatewayCall call, GatewayLimits limits)

@@ -24,8 +24,9 @@ internal sealed class OldClientAdvice(ServiceContext context)
     private readonly ConcurrentDictionary<string, long> _logged = new();
 
     /// <summary>
-    /// Returns advice to add to the response if a JSON call for the member list was refused for lack of a login, and logs it;
-    /// null for any other failure. The error's own text must not change, because clients compare it.
+    /// Returns advice to add to the response if a JSON call for the member list was refused for lack of a login; null for any
+    /// other failure. It also logs the advice, at most every ten minutes. The error's own text must not change, because clients
+    /// compare it.
     /// </summary>
     public string? ExplainRefusal(HttpContext http, Status status)
     {
@@ -44,7 +45,9 @@ internal sealed class OldClientAdvice(ServiceContext context)
         return MemberListRemedy;
     }
 
-    /// <summary>Responds to a request for the v2 API.</summary>
+    /// <summary>
+    /// Answers a request for the removed v2 API with the status 404 and advice, which it also logs now and then.
+    /// </summary>
     public Task RefuseV2Async(HttpContext http)
     {
         Log(http, "refused a request for the v2 API", V2Remedy);

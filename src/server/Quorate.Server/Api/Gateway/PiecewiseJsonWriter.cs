@@ -9,7 +9,9 @@ namespace Quorate.Server.Api.Gateway;
 /// Writes a response with key-value pairs as JSON, in the form of <see cref="WireToJson"/>. It writes a piece at a time, so a
 /// response of any size needs little memory.
 /// </summary>
-/// <param name="pieceSize">In bytes. A piece can be longer by a few field names and numbers.</param>
+/// <param name="pieceSize">
+/// The intended size of a piece of JSON, in bytes. A piece can be longer by a few field names and numbers.
+/// </param>
 internal abstract class PiecewiseJsonWriter(Utf8JsonWriter writer, int pieceSize)
 {
     private IEnumerator<bool>? _steps;
@@ -39,13 +41,17 @@ internal abstract class PiecewiseJsonWriter(Utf8JsonWriter writer, int pieceSize
     protected abstract Lock.Scope Enter();
 
     /// <summary>
-    /// Writes the response in small steps. No step may keep a reference to a row for the next one, because the view of the
-    /// database can change between pieces.
+    /// Writes the response in small steps, one for each item that it yields; the items' values are ignored. No step may keep a
+    /// reference to a row for the next one, because the view of the database can change between pieces.
     /// </summary>
     protected abstract IEnumerable<bool> WriteInSteps();
 
-    /// <summary>Writes a pair, or the next piece of a large one. Returns true if more of it is left.</summary>
-    /// <param name="sent">How many bytes of the key, and then of the value, are written.</param>
+    /// <summary>
+    /// Writes a key-value pair, or as much of it as fits into the current piece. Returns true if more of it is left.
+    /// </summary>
+    /// <param name="sent">
+    /// How many bytes of the key and the value together were written so far. Pass 0 for a new pair; the method advances it.
+    /// </param>
     protected bool WritePair(RowParts row, bool keysOnly, ref int sent)
     {
         ReadOnlySpan<byte> value = keysOnly ? default : row.Value;
@@ -81,7 +87,10 @@ internal abstract class PiecewiseJsonWriter(Utf8JsonWriter writer, int pieceSize
         return false;
     }
 
-    /// <summary>Writes as much of a key or value as fits into the piece. Returns true if more is left.</summary>
+    /// <summary>
+    /// Writes as much of a key or value as fits into the current piece, in base64, which turns three bytes into four. Returns
+    /// true if more is left.
+    /// </summary>
     private bool WriteBytes(ReadOnlySpan<byte> rest, ref int sent)
     {
         int count = (int)Math.Min(rest.Length, Math.Max(Room / 4, 1) * 3);

@@ -5,8 +5,9 @@ using Quorate.Server.Api.Calls;
 namespace Quorate.Server.Api.Gateway;
 
 /// <summary>
-/// A streaming method. Each response is written at once, as a line <c>{"result":…}</c>. The body contains the requests as
-/// consecutive JSON values; if the method takes a single request, it is the first one.
+/// Serves a streaming gRPC method as JSON. Each response is sent immediately, as a line <c>{"result":…}</c>. If the method takes
+/// a stream of requests, the HTTP request's body contains them as consecutive JSON objects. If it takes a single request, the
+/// body is that request.
 /// </summary>
 internal sealed class StreamingGatewayMethod<TRequest, TResponse> : GatewayMethod<TRequest, TResponse>
     where TRequest : class

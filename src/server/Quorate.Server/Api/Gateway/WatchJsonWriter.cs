@@ -52,7 +52,10 @@ internal sealed class WatchJsonWriter(Utf8JsonWriter writer, LazyWatchResponse f
         Writer.WriteEndObject();
     }
 
-    /// <summary>Writes the field of a previous pair, or its next piece. Returns true if more of it is left.</summary>
+    /// <summary>
+    /// Writes an event's field prev_kv, the key-value pair before the change, or the next piece of that field. It writes nothing
+    /// if the pair is empty. Returns true if more of the field is left.
+    /// </summary>
     private bool WritePrevious(ReadOnlySpan<byte> pair, ref int sent)
     {
         if (!pair.IsEmpty && sent == 0)

@@ -14,11 +14,15 @@ internal sealed class WebSocketCall(WebSocket socket)
 {
     private const string Bearer = "Bearer";
 
-    /// <summary>A longer line is sent in fragments as it is written, so that it is never in memory as a whole.</summary>
+    /// <summary>
+    /// The maximum size in bytes of a WebSocket fragment. A longer line of the response is sent in fragments as it is written, so
+    /// that it is never in memory as a whole.
+    /// </summary>
     private const int FragmentSize = 16 * 1024;
 
     /// <summary>
-    /// Time limit for the client to receive the rest and to close its side, after either side has begun to close.
+    /// How long the client has to receive the rest of the response and finish the closing handshake, after either side has begun
+    /// to close the WebSocket. Then the connection is aborted.
     /// </summary>
     private static readonly TimeSpan s_closeLimit = TimeSpan.FromSeconds(5);
 
@@ -26,16 +30,20 @@ internal sealed class WebSocketCall(WebSocket socket)
     private readonly Pipe _responses = new();
     private bool _isInMessage;
 
-    /// <param name="takesOne">Whether the method takes a single request, so that it does not have to wait for more.</param>
-    /// <param name="answer">Handles the POST request.</param>
+    /// <param name="takesOne">
+    /// Whether the method takes a single request. The body then ends with the first WebSocket message, and later ones are
+    /// ignored.
+    /// </param>
+    /// <param name="answer">Handles the POST request that this class simulates from the WebSocket's messages.</param>
     public static async Task RunAsync(HttpContext http, bool takesOne, Func<HttpContext, Task> answer)
     {
-        // Scripts cannot set headers, so they pass "Bearer" and the token as the requested subprotocols.
+        // Scripts in a browser cannot set the headers of a WebSocket request, so they pass "Bearer" and the token as the
+        // requested subprotocols.
         string? token = http.WebSockets.WebSocketRequestedProtocols is [Bearer, var given] ? given : null;
         using WebSocket socket = await http.WebSockets.AcceptWebSocketAsync(token is null ? null : Bearer);
 
-        // Cancelling an operation on a WebSocket aborts the connection. So when one side has ended, the other gets some time
-        // first.
+        // Cancelling an operation on a WebSocket aborts the connection. So there are two tokens: "ended" cancels only the call,
+        // and "broken" cancels the socket's operations s_closeLimit later, which leaves time for an orderly close.
         using var broken = CancellationTokenSource.CreateLinkedTokenSource(http.RequestAborted);
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(broken.Token);
         using CancellationTokenRegistration limit = ended.Token.Register(() => broken.CancelAfter(s_closeLimit));
@@ -144,7 +152,7 @@ internal sealed class WebSocketCall(WebSocket socket)
         }
     }
 
-    /// <param name="isEnd">True if the bytes end a message.</param>
+    /// <param name="isEnd">True if the bytes end a WebSocket message; false if more fragments of it follow.</param>
     private async ValueTask SendAsync(ReadOnlySequence<byte> bytes, bool isEnd, CancellationToken cancellation)
     {
         do

@@ -13,8 +13,8 @@ namespace Quorate.Server.Api.Locking;
 internal sealed record AbandonedLockKey(LockKeyWrite Last, long Writes)
 {
     /// <summary>
-    /// Adds the last write of another failed call. If the key was deleted and created again between two writes, only the writes
-    /// of the newer key count.
+    /// Returns the record <c>known</c>, if there is one, combined with the last write of another failed call. If the key was
+    /// deleted and created again between two writes, only the writes of the newer key count.
     /// </summary>
     public static AbandonedLockKey Merge(AbandonedLockKey? known, LockKeyWrite entry)
     {
@@ -34,10 +34,10 @@ internal sealed record AbandonedLockKey(LockKeyWrite Last, long Writes)
     /// or an earlier call, may hold the lock through it.
     /// </para>
     /// <para>
-    /// Later calls are safe because every call writes the key when it enters, and the transaction requires that the key is
-    /// unchanged since <see cref="Last"/>. Earlier calls are safe if any one of three facts holds. First, the failed calls made
-    /// all writes of the key, so there is no earlier call. Second, the key was still behind an older one at the last entry: an
-    /// earlier call that reached the front afterwards would have noticed that entry, and written the key again before it
+    /// A call enters the queue by writing the key. Calls that enter after <see cref="Last"/> are safe, because the transaction
+    /// requires that the key is unchanged since then. Earlier calls are safe if any one of three facts holds. First, the failed
+    /// calls made all writes of the key, so there is no earlier call. Second, the key was still behind an older one at that last
+    /// write: an earlier call that reached the front afterwards would have noticed the write, and written the key again before it
     /// succeeded. Third, an older key still exists, so nobody holds the lock through this one.
     /// </para>
     /// <para>

@@ -12,8 +12,8 @@ using static Quorate.Protocol.Compare.Types;
 namespace Quorate.Server.Api.Locking;
 
 /// <summary>
-/// One Lock or Campaign call (spec 03 §7.3, §7.4). It enters a queue and waits until its key is the oldest. If it fails, it
-/// removes what it has created before it responds.
+/// One Lock or Campaign call (spec 03 §7.3, §7.4). It enters the lock's queue by writing a key under the lock's prefix, and waits
+/// until that key is the oldest there. If it fails, it tries to remove what it has created before it responds.
 /// </summary>
 internal sealed class Contender
 {
@@ -113,14 +113,15 @@ internal sealed class Contender
     }
 
     /// <summary>
-    /// Writes the call's key, even if it exists. An existing key keeps its place in the queue, and the write makes the condition
-    /// fail of any <see cref="AbandonedLockKey.Removal"/> that an earlier call has under way.
+    /// Writes the call's key, even if it exists. An existing key keeps its place in the queue. If an earlier call with the same
+    /// lease has failed and is about to delete the key (<see cref="AbandonedLockKey.Removal"/>), this write makes the condition
+    /// of that deletion fail.
     /// </summary>
     /// <remarks>
     /// A proposal can be applied long after its call has timed out and the client has retried. It must then neither overwrite a
     /// value that was proclaimed since, nor count as the latest write of a key that the retry now uses. So it applies only if
     /// nobody has written the key since this member read it, and only a call that is still running tries again. The last attempt
-    /// has no condition. Otherwise, among many concurrent calls with one lease, only one would succeed in each round.
+    /// has no condition, because with it only one of many concurrent calls with the same lease would succeed in each round.
     /// </remarks>
     private async Task<LockKeyWrite> EnterAsync(AuthInfo? caller)
     {
@@ -164,7 +165,9 @@ internal sealed class Contender
         return new LockKeyWrite(own.CreateRevision, own.ModRevision, own.Version);
     }
 
-    /// <summary>Waits until the entry is the oldest in the queue, and returns a revision at which it held the lock.</summary>
+    /// <summary>
+    /// Waits until the call's key is the oldest in the queue, and returns a revision at which the call held the lock.
+    /// </summary>
     /// <remarks>
     /// <para>
     /// New keys always get higher creation revisions, so once the older keys are gone, none can appear. Local reads are therefore
@@ -173,9 +176,9 @@ internal sealed class Contender
     /// with the quorum, and then checks its key one last time.
     /// </para>
     /// <para>
-    /// Whether the call had to wait is decided by a read at the revision of its entry, not at the current one. A lagging member
-    /// applies many entries at once, so a later read could show a free lock and skip the confirmation. If the lock was free at
-    /// that revision, the commit of the entry is itself the confirmation.
+    /// Whether the call had to wait is decided by a read at the revision at which it wrote its key, not at the current one. A
+    /// lagging member applies many log entries at once, so a later read could show a free lock and skip the catching up. If the
+    /// lock was free at that revision, the commit of the write itself proves that the call held it.
     /// </para>
     /// </remarks>
     private async Task<long> WaitAsync(LockKeyWrite entry)
@@ -202,9 +205,9 @@ internal sealed class Contender
 
     /// <summary>
     /// Brings this member up to date once the call's key has become the oldest. A read barrier is enough, unless a later call
-    /// with the same lease has written the key. That call may fail and remove the key, so this call writes it again instead. The
-    /// log orders the two: either this write comes first and makes the removal's condition fail, or it comes second, and this
-    /// call sees that the key is gone.
+    /// with the same lease has written the key. The later call may fail and remove the key, so in that case this call writes the
+    /// key again. The log orders the two: either this write comes first and makes the removal's condition fail, or it comes
+    /// second, and this call sees that the key is gone.
     /// </summary>
     private async ValueTask ConfirmAsync(LockKeyWrite entry)
     {
@@ -225,8 +228,8 @@ internal sealed class Contender
     }
 
     /// <summary>
-    /// Checks that the key still exists on this member with the same creation revision, and returns the revision of that read.
-    /// Otherwise the call has lost its place, and this throws.
+    /// Checks that the key still exists on this member with the same creation revision, and returns the revision of that read. If
+    /// the key is gone or was created anew, the call has lost its place in the queue, and this throws.
     /// </summary>
     private async Task<long> RequireKeyAsync(LockKeyWrite entry)
     {
@@ -252,7 +255,8 @@ internal sealed class Contender
 
     /// <summary>
     /// Cleans up after a failed call, so that its key does not block the queue. If this call has granted the lease, the client
-    /// never learned its id, so the whole lease is revoked. Otherwise only the key is removed.
+    /// never learned its id, so the whole lease is revoked. If the lease is the client's, only the key is removed, and only if no
+    /// other call at this member still uses it.
     /// </summary>
     private async Task WithdrawAsync()
     {
@@ -267,7 +271,9 @@ internal sealed class Contender
         }
     }
 
-    /// <summary>Proposes as root, because the caller's token may have expired while it waited.</summary>
+    /// <summary>
+    /// Proposes a request as root, because the caller's token may have expired while the call waited for the lock.
+    /// </summary>
     private async ValueTask<object> ProposeAsRootAsync(InternalRaftRequest request, ICall? call) =>
         await Member.ProposeAsync(new(request) { Header = Member.Auth.HeaderOfRoot() }, call, default).ConfigureAwait(false);
 
@@ -280,7 +286,8 @@ internal sealed class Contender
         }
         catch (Exception error) when (error is EtcdException or OperationCanceledException)
         {
-            // This member cannot write. The key stays until the client deletes it or its lease ends.
+            // The clean-up has failed, for example because this member has no quorum. If the key still exists, it stays until the
+            // client deletes it or its lease ends.
         }
     }
 

@@ -10,7 +10,7 @@ internal sealed class ContenderTable
     private readonly Lock _lock = new();
     private readonly Dictionary<ByteString, (int Calls, AbandonedLockKey? Abandoned)> _keys = [];
 
-    /// <summary>Adds a call, which must later <see cref="Leave"/>.</summary>
+    /// <summary>Counts one more call that uses this key. The call must later pass the key to <see cref="Leave"/>.</summary>
     public void Join(ByteString key)
     {
         lock (_lock)
@@ -21,10 +21,12 @@ internal sealed class ContenderTable
     }
 
     /// <summary>
-    /// Ends a call's use of its key. The last call to leave gets a record of what the failed ones have written, so that it can
-    /// clean up if it has failed too. Other calls get null, because the key is still in use.
+    /// Ends a call's use of its key. The last call to leave gets a record of what the failed ones have written, or null if they
+    /// wrote nothing, so that it can clean up if it has failed too. Other calls get null, because the key is still in use.
     /// </summary>
-    /// <param name="failed">The call's entry, if it has one and has failed.</param>
+    /// <param name="failed">
+    /// The call's last write of the key; null if the call has succeeded, or is not known to have written the key.
+    /// </param>
     public AbandonedLockKey? Leave(ByteString key, LockKeyWrite? failed)
     {
         lock (_lock)

@@ -17,7 +17,7 @@ namespace Quorate.Server.Api.Locking;
 /// </summary>
 internal sealed class LockQueue(ServiceContext services, ByteString name, ServerCallContext call)
 {
-    /// <summary>As the revision of a read, it selects the newest that this member has.</summary>
+    /// <summary>Pass this as the revision of a read to read at the newest revision that this member has.</summary>
     public const long Current = 0;
 
     /// <summary>
@@ -55,11 +55,14 @@ internal sealed class LockQueue(ServiceContext services, ByteString name, Server
         return ReadAsync(request);
     }
 
-    /// <summary>Opens a stream for the changes after a revision. The caller must dispose it.</summary>
+    /// <summary>
+    /// Opens a watch stream for the changes after a revision, with one watcher for each request. The caller must dispose it.
+    /// </summary>
     /// <param name="user">The user against whose limit the watchers count; null for none.</param>
     public WatchStream Watch(long revision, string? user, params ReadOnlySpan<WatchCreateRequest> watches)
     {
-        // The call may now wait indefinitely, so it returns its admission ticket, which would otherwise keep other calls waiting.
+        // The call may now wait indefinitely, so it returns its admission ticket to the memory budget. Keeping the ticket would
+        // make other calls wait for admission.
         (call as ClientCall)?.Memory.ReturnTicket();
         WatchStream stream = services.Member.Watches.Open(services.AccountOf(call));
         stream.NeedsEveryDeletion = true;
@@ -101,7 +104,10 @@ internal sealed class LockQueue(ServiceContext services, ByteString name, Server
         Revision = revision,
     };
 
-    /// <summary>Returns the first pair, if there is one, and the revision at which it was read.</summary>
+    /// <summary>
+    /// Reads a range, and returns its first pair, if there is one, and the revision of the read. If the requested revision is
+    /// compacted, it reads at the current one instead.
+    /// </summary>
     private async Task<(KeyValue? Pair, long Revision)> ReadAsync(RangeRequest request)
     {
         try

@@ -8,8 +8,8 @@ using Quorate.Server.Operations;
 namespace Quorate.Server.Api.Rpc;
 
 /// <summary>
-/// Creates the table of all gRPC methods. The most frequent ones call their service without the general adapter, so that they
-/// copy and allocate less.
+/// Creates the table of all gRPC methods. For the most frequent ones it replaces the handlers that <c>GrpcServices.Bind</c> has
+/// registered by special ones, which copy and allocate less.
 /// </summary>
 internal static class GrpcRoutes
 {

@@ -7,12 +7,13 @@ internal static class HeaderDecoding
 {
     private static readonly AuthorityEncoding s_authority = new();
 
-    /// <summary>Returns null for the default encoding.</summary>
+    /// <summary>Returns the encoding with which Kestrel is to decode a header's value; null for its default.</summary>
     public static Encoding? Of(string header) => header switch
     {
         ":authority" => s_authority,
 
-        // Latin-1 gives one character for each byte, so that the bytes can be checked.
+        // Latin-1 gives one character for each byte, so that ApiVersionHeader can recover the bytes and check that they are
+        // UTF-8.
         _ when header.Equals(ApiVersionHeader.Header, StringComparison.OrdinalIgnoreCase) => Encoding.Latin1,
         _ => null,
     };

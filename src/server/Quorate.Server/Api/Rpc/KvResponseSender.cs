@@ -8,7 +8,10 @@ namespace Quorate.Server.Api.Rpc;
 /// <summary>Sends a response with key-value pairs to a gRPC client.</summary>
 internal static class KvResponseSender
 {
-    /// <summary>The maximum size in bytes of responses that are encoded on the stack.</summary>
+    /// <summary>
+    /// A response up to this size in bytes, including gRPC's prefix, is encoded on the stack and sent in one step if the
+    /// connection takes it at once.
+    /// </summary>
     private const int SmallSize = 2048;
 
     /// <summary>
@@ -45,7 +48,8 @@ internal static class KvResponseSender
             }
             catch (RpcException)
             {
-                // If the server has given up the read, throw the error that says why, instead of the generic one from the stream.
+                // If the server has ended the database read behind this response, as it may for a slow client, throw the error
+                // that says why, instead of the generic one from the stream.
                 response.Read.ThrowIfEnded();
                 throw;
             }

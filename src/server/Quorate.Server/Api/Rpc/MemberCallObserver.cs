@@ -7,7 +7,10 @@ using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api.Rpc;
 
-/// <summary>Checks and records the gRPC calls of one method (spec 02 §12).</summary>
+/// <summary>
+/// Records the gRPC calls of one method in the metrics, traces and logs. It also checks their API version header and the size of
+/// their transactions (spec 02 §12).
+/// </summary>
 internal sealed class MemberCallObserver(IMethod method, MemberMetrics all, ServiceContext context) : CallObserver
 {
     private static readonly TimeSpan s_sendTimeout = TimeSpan.FromMilliseconds(500);
@@ -52,8 +55,8 @@ internal sealed class MemberCallObserver(IMethod method, MemberMetrics all, Serv
         ErrorTranslation.Translate(error, call) is RpcException rpc ? rpc.Status : new Status(StatusCode.Unknown, error.Message);
 
     /// <summary>
-    /// Removes a stream from the count that the stopping server waits for. That happens when its client has received everything,
-    /// or after a time limit if it receives nothing.
+    /// Removes a long-lived call that has ended from the count that a stopping server waits for. That happens once all its output
+    /// is sent, or after <c>s_sendTimeout</c>, so that a client that does not read cannot delay the stop.
     /// </summary>
     private async Task CountEndWhenSentAsync(GrpcCall call)
     {

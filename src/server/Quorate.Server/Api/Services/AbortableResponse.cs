@@ -3,14 +3,14 @@ using Grpc.Core;
 namespace Quorate.Server.Api.Services;
 
 /// <summary>
-/// Sends a response that is read from the database as fast as the client receives it. If the server gives the response up,
-/// because it holds memory or pages for too long, the call ends with an error.
+/// Lets the server abort a response that is sent from the database as fast as the client receives it. The server does so if a
+/// slow client makes the response hold memory or old database pages for too long. The call then ends with an error.
 /// </summary>
 internal sealed class AbortableResponse(CancellationToken call) : IDisposable
 {
     private readonly CancellationTokenSource _ended = CancellationTokenSource.CreateLinkedTokenSource(call);
 
-    /// <summary>Cancels each write to the client when the response is given up.</summary>
+    /// <summary>The token for each write to the client. It is cancelled by <c>End</c>, or when the call is cancelled.</summary>
     public CancellationToken Token => _ended.Token;
 
     /// <summary>

@@ -12,7 +12,10 @@ namespace Quorate.Server.Api.Services;
 /// </summary>
 internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthBase
 {
-    /// <summary>Limit on login attempts. A login starts over when users or roles change during it.</summary>
+    /// <summary>
+    /// The maximum number of attempts within one Authenticate call. The call starts over if users or roles change during an
+    /// attempt, because the password that it has checked may no longer be valid.
+    /// </summary>
     private const int MaxLogins = 10;
 
     public override Task<AuthEnableResponse> AuthEnable(AuthEnableRequest request, ServerCallContext context) =>
@@ -156,8 +159,9 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
             static (AuthRoleRevokePermissionResponse response) => response.Header);
 
     /// <summary>
-    /// Whether the log contains hashes instead of passwords. Members of 3.4 hash the password themselves when they apply the
-    /// entry. From an entry with a hash they would store an empty password (spec 03 §6).
+    /// Whether this member proposes password hashes instead of plain passwords. It must not if it emulates etcd 3.4 or the
+    /// cluster may have members of 3.4. Those hash the password themselves when they apply the log entry, and from an entry with
+    /// only a hash they would store an empty password (spec 03 §6).
     /// </summary>
     private bool LogsHashes => services.Member.Options.CompatVersion >= new Version(3, 5)
         && !services.Member.KnowsMembersOf34;
@@ -182,8 +186,8 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
 
     /// <summary>
     /// Checks the caller's permissions with the state of this member. They are checked again when the entry is applied. This
-    /// first check avoids expensive work for a call that will be refused, and refuses JSON Web Tokens that are older than the
-    /// last change of users or roles, which the log entry would not (spec 03 §6.5).
+    /// first check avoids expensive work for a call that will be refused, and refuses a JSON Web Token whose user may have lost
+    /// it or a permission since it was issued, which the check of the log entry does not do (spec 03 §6.5).
     /// </summary>
     private async Task<AuthInfo?> CheckAsync(InternalRaftRequest request, ServerCallContext context)
     {

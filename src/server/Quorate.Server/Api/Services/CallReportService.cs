@@ -24,8 +24,8 @@ internal sealed class CallReportService(ServiceContext services) : Protocol.Obse
         string? reader = await ReaderAsync(context).ConfigureAwait(false);
         await services.AccountOf(context).StartJob().TurnAsync();
 
-        // Read the key before the records. In the other order, the key could have a newer revision than the records, and the call
-        // that wrote it would be missing.
+        // Read the requested key's revision before listing the recent calls. In the other order, the key could be written in
+        // between, and the call that wrote it would be missing from the list.
         using Mvcc.RangeResult? read = !request.Key.IsEmpty && MayRead(reader, request.Key, ByteString.Empty)
             ? services.Member.Keyspace.Range(new RangeRequest { Key = request.Key, KeysOnly = true }) : null;
         RangeResponse? current = read?.ToResponse();
@@ -82,7 +82,10 @@ internal sealed class CallReportService(ServiceContext services) : Protocol.Obse
     private bool MayRead(string? reader, ByteString key, ByteString end) =>
         reader is null || services.Member.Auth.MayRead(reader, new KeyRange(key.ToByteArray(), end.ToByteArray()));
 
-    /// <summary>Returns the name of a caller who may see only its own calls; null if it may see all.</summary>
+    /// <summary>
+    /// Returns the caller's user name, to which the report must then be restricted. Returns null if the caller may see
+    /// everything, because it has the root role or authentication is off.
+    /// </summary>
     private async Task<string?> ReaderAsync(ServerCallContext context)
     {
         AuthStore auth = services.Member.Auth;

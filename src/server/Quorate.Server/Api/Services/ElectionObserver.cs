@@ -8,15 +8,18 @@ using Quorate.Server.Api.Locking;
 namespace Quorate.Server.Api.Services;
 
 /// <summary>
-/// One Observe call (spec 03 §7.4). It follows the history of an election, and sends each leader and each of its proclamations.
-/// Where that history is compacted, as after a snapshot, it continues with the current leader.
+/// One Observe call (spec 03 §7.4). It watches the keys of an election, and sends the client each new leader and each value that
+/// a leader proclaims. Where that history is compacted, as after a snapshot, it continues with the current leader.
 /// </summary>
 internal sealed class ElectionObserver(ServiceContext services, WatchPermissions permissions, LockQueue queue,
     IServerStreamWriter<LeaderResponse> responses, ServerCallContext call)
 {
     private AuthInfo? _caller;
 
-    /// <summary>The leader at <see cref="_revision"/>; null if there was none.</summary>
+    /// <summary>
+    /// The key-value pair of the election's leader at <see cref="_revision"/>, the last revision that was processed; null if
+    /// there was no leader then.
+    /// </summary>
     private KeyValue? _leader;
     private long _revision;
 
@@ -77,7 +80,8 @@ internal sealed class ElectionObserver(ServiceContext services, WatchPermissions
             return Task.CompletedTask;
         }
 
-        // The caller may have lost the permission since the last response. The token's age does not matter here.
+        // The caller may have lost the permission since the last response. The check uses the current auth revision, because an
+        // unrelated change of users or roles since the call began must not end it.
         AuthStore auth = services.Member.Auth;
         auth.CheckRange(_caller is null ? null : _caller with { Revision = auth.Revision }, queue.Prefix, queue.End);
         return responses.WriteAsync(new() { Header = services.Header(revision), Kv = leader }, call.CancellationToken);

@@ -27,7 +27,10 @@ internal sealed class HealthService(ServiceContext services) : Health.HealthBase
         services.Log(isServing ? LogLevel.Info : LogLevel.Warn, "grpc service status changed", fields);
     }
 
-    /// <summary>Reports to clients that watch the server's health that it is stopping, so that they use another member.</summary>
+    /// <summary>
+    /// Sets the status to NOT_SERVING because the server is stopping. Clients that watch the health get that status, and then
+    /// their calls end, so that they use another member.
+    /// </summary>
     public void Close()
     {
         _isClosed = true;
@@ -77,7 +80,10 @@ internal sealed class HealthService(ServiceContext services) : Health.HealthBase
         }
     }
 
-    /// <summary>Sets the status. Returns false if it has not changed.</summary>
+    /// <summary>
+    /// Sets the status and wakes the Watch calls. Returns false, and does nothing, if the status is the same as before. After
+    /// <c>Close</c> it always wakes them, so that they end.
+    /// </summary>
     private bool Change(bool isServing)
     {
         TaskCompletionSource changed;

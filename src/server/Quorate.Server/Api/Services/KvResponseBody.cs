@@ -27,10 +27,12 @@ internal sealed class KvResponseBody(LazyResponse response) : IBody
     private ResponseOutline.Gap _gap;
     private RowCursor _cursor;
 
-    /// <summary>How many bytes of the pair at the cursor have been sent.</summary>
+    /// <summary>
+    /// How many bytes of the key-value pair at <c>_cursor</c>, including its tag and length, were copied to the output so far.
+    /// </summary>
     private int _pairSent;
 
-    /// <summary>The size of the message without its prefix, in bytes.</summary>
+    /// <summary>The size of the message without gRPC's five-byte prefix, in bytes.</summary>
     public long MessageSize => _outline.MessageSize;
 
     public long Size => MessagePrefix.Length + MessageSize;
@@ -55,8 +57,8 @@ internal sealed class KvResponseBody(LazyResponse response) : IBody
         int end = _nextGap < _outline.Gaps.Count ? _outline.Gaps[_nextGap].Offset : _outline.Bytes.Length;
         if (_outlineSent == end)
         {
-            // If the caller asks for more bytes than the body has, there is no further gap, and the index throws instead of
-            // looping forever.
+            // Move on to the next gap, the place of a run of pairs. If the caller of Fill asks for more bytes than the body has,
+            // there is none, and the index throws, which keeps Fill from looping forever.
             _gap = _outline.Gaps[_nextGap++];
             _cursor = _gap.Rows.Start;
             return 0;
@@ -68,7 +70,9 @@ internal sealed class KvResponseBody(LazyResponse response) : IBody
         return count;
     }
 
-    /// <summary>Copies pairs until the span is full or the gap is filled. Returns the number of bytes written.</summary>
+    /// <summary>
+    /// Copies key-value pairs until the span is full or the current run of pairs has ended. Returns the number of bytes written.
+    /// </summary>
     private int CopyPairs(Span<byte> span)
     {
         Span<byte> prefix = stackalloc byte[2 * WireFieldWriter.MaxField], numbers = stackalloc byte[MaxNumbers];
@@ -100,7 +104,11 @@ internal sealed class KvResponseBody(LazyResponse response) : IBody
         return written;
     }
 
-    /// <summary>Copies as much as fits of a pair that consists of three pieces. Returns the number of bytes written.</summary>
+    /// <summary>
+    /// Copies as much as fits of an encoded pair, which is given as three consecutive pieces. It continues after the
+    /// <c>_pairSent</c> bytes that were copied before, and advances the cursor once the pair is complete. Returns the number of
+    /// bytes written.
+    /// </summary>
     private int CopyPair(ReadOnlySpan<byte> first, ReadOnlySpan<byte> second, ReadOnlySpan<byte> third, Span<byte> span)
     {
         int count = CopyRest(first, _pairSent, span);

@@ -11,8 +11,9 @@ using Quorate.Server.Replication;
 namespace Quorate.Server.Api.Services;
 
 /// <summary>
-/// The KV service: keys and values (spec 02 §3 to §6). Each request has one method, which gRPC and the JSON gateway both call.
-/// Each of them encodes the key-value pairs of a <see cref="LazyResponse"/> straight from the database's pages.
+/// The KV service: keys and values (spec 02 §3 to §6). gRPC and the JSON gateway both pass ranges, puts, deletions and
+/// transactions to <c>Begin</c>. Both then encode the key-value pairs of the resulting <see cref="LazyResponse"/> straight from
+/// the database's pages.
 /// </summary>
 internal sealed class KvService(ServiceContext services) : KV.KVBase
 {
@@ -38,12 +39,16 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
 
         using var response = (LazyResponse)await await BeginRange(request, context);
 
-        // This method has no JSON route, so its messages can go straight to the gRPC stream.
+        // The JSON gateway does not serve RangeStream, so the call is always a GrpcCall, and the messages can go straight to its
+        // stream.
         await RangeStreamSender.SendAsync((GrpcCall)context, response, services.Member.Options.MaxRequestBytes,
             isWhole: request.Limit < 0).ConfigureAwait(false);
     }
 
-    /// <summary>Validates a range, a put, a deletion or a transaction, and starts its proposal or its read barrier.</summary>
+    /// <summary>
+    /// Validates a range, a put, a deletion or a transaction, and starts its proposal or, for a linearizable read, its read
+    /// barrier. Await the result twice to get the response.
+    /// </summary>
     public PendingKvRequest Begin(object request, ServerCallContext context) => request switch
     {
         RangeRequest range => BeginRange(range, context),
@@ -164,7 +169,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         services.EndReadBarrier(pending.Consensus);
 
         // While authentication is off, a serializable read ignores the token. A token that is left over, for example from before
-        // a restore, would otherwise cause a read barrier, and such a read must work without a quorum.
+        // a restore, could make CallerAsync wait for a read barrier, but a serializable read must work without a quorum.
         return isSerializable && !services.Member.Auth.IsEnabled ? default : services.CallerAsync(pending.Context);
     }
 

@@ -14,9 +14,13 @@ namespace Quorate.Server.Api.Services;
 /// the client reads, it copies the encoded events, which all watchers of a key share, straight to the output, and reads the
 /// previous values from the database.
 /// </summary>
-/// <param name="previous">Null if the watcher does not want previous values.</param>
-/// <param name="start">The index of the first event.</param>
-/// <param name="previousBytes">The size of the previous values in the fragments that this response continues.</param>
+/// <param name="previous">
+/// Reads the previous values (prev_kv) of the events; null if the watcher does not want them or there are no events.
+/// </param>
+/// <param name="start">The index of this response's first event among the events of the output.</param>
+/// <param name="previousBytes">
+/// The bytes of previous values in the earlier fragments, if this response continues a fragmented one; otherwise 0.
+/// </param>
 internal sealed class LazyWatchResponse(IMember member, WatchOutput output, PreviousValueReader? previous, int start = 0,
     long previousBytes = 0) : IBody
 {
@@ -46,10 +50,16 @@ internal sealed class LazyWatchResponse(IMember member, WatchOutput output, Prev
     private long _eventBytes;
     private bool _isFragment;
 
-    /// <summary>The number of events that were copied completely; -1 while the part before them is copied.</summary>
+    /// <summary>
+    /// The number of events that <c>Fill</c> has copied completely to the output; -1 until it has copied gRPC's prefix and the
+    /// fields before the events.
+    /// </summary>
     private int _copiedEvents = -1;
 
-    /// <summary>The number of bytes that were copied of the next event, or of the part before the events.</summary>
+    /// <summary>
+    /// The number of bytes that <c>Fill</c> has copied of the current event, or of what precedes the events while
+    /// <c>_copiedEvents</c> is -1.
+    /// </summary>
     private int _copiedBytes;
 
     public PreviousValueReader? Previous => previous;
@@ -69,7 +79,7 @@ internal sealed class LazyWatchResponse(IMember member, WatchOutput output, Prev
 
     long IBody.Size => MessagePrefix.Length + Size;
 
-    /// <summary>The size of everything except the events.</summary>
+    /// <summary>The encoded size in bytes of all fields of the message except its events.</summary>
     private int HeadSize =>
         _header.Size + WireFieldWriter.FieldSize((ulong)output.WatchId) + WireFieldWriter.FieldSize((ulong)output.CompactRevision)
         + (output.Created ? 2 : 0) + (output.Canceled ? 2 : 0) + (_isFragment ? 2 : 0)
@@ -77,7 +87,9 @@ internal sealed class LazyWatchResponse(IMember member, WatchOutput output, Prev
 
     public WatchEvent this[int index] => output.Events[start + index];
 
-    /// <summary>Adds the next few events of the output. Returns false when the response is complete.</summary>
+    /// <summary>
+    /// Adds the next few events of the <c>WatchOutput</c> to this response. Returns false when the response is complete.
+    /// </summary>
     /// <param name="limit">
     /// A size in bytes. Once the previous values (prev_kv) in the response reach it, the response ends after the current
     /// revision. If the watcher accepts fragments, it also ends before the event with which its total size would reach it.
@@ -106,7 +118,10 @@ internal sealed class LazyWatchResponse(IMember member, WatchOutput output, Prev
         return !IsLast;
     }
 
-    /// <summary>Returns the response that follows, still without events; null if this is the last one.</summary>
+    /// <summary>
+    /// Returns the response for the remaining events of the <c>WatchOutput</c>, to be filled by <c>AddEvents</c>; null if none
+    /// remain.
+    /// </summary>
     public LazyWatchResponse? Next() =>
         IsLast ? null : new LazyWatchResponse(member, output, previous, start + Count, _isFragment ? previousBytes : 0);
 
@@ -121,7 +136,7 @@ internal sealed class LazyWatchResponse(IMember member, WatchOutput output, Prev
         return head;
     }
 
-    /// <summary>Writes the message without its prefix. It takes <see cref="Size"/> bytes.</summary>
+    /// <summary>Writes the whole message, without gRPC's prefix, to a span of at least <see cref="Size"/> bytes.</summary>
     public void Write(Span<byte> span)
     {
         _copiedEvents = 0;
@@ -167,9 +182,14 @@ internal sealed class LazyWatchResponse(IMember member, WatchOutput output, Prev
         return WatchResponse.Parser.ParseFrom(bytes);
     }
 
-    /// <summary>Copies as much as fits. Returns true if it has reached the end of the bytes.</summary>
-    /// <param name="skip">The number of bytes to leave out. The method subtracts those that it has left out.</param>
-    /// <param name="target">The method moves its start past the copy.</param>
+    /// <summary>
+    /// Copies as many of the bytes as fit into the target. Returns true if it has reached the end of the bytes.
+    /// </summary>
+    /// <param name="skip">
+    /// The number of leading bytes to leave out, because they were copied earlier. The method subtracts those that it has left
+    /// out.
+    /// </param>
+    /// <param name="target">The free space of the output. The method advances it past the bytes that it has copied.</param>
     private static bool Copy(scoped ReadOnlySpan<byte> bytes, ref int skip, ref Span<byte> target)
     {
         int skipped = Math.Min(skip, bytes.Length), count = Math.Min(bytes.Length - skipped, target.Length);

@@ -9,8 +9,9 @@ using Quorate.Server.Api.Tenants;
 namespace Quorate.Server.Api.Services;
 
 /// <summary>
-/// Sets, deletes and lists the limits of users and prefixes. A change adds the new <see cref="LimitRole"/> and then deletes the
-/// old one. In between the lower maximum applies, so an interrupted change leaves either the old limit or the new one in force.
+/// Sets, deletes and lists the limits of users and prefixes. A limit is stored as the name of a role, so a change adds the new
+/// <see cref="LimitRole"/> and then deletes the old one. In between the lower maximum applies, so an interrupted change leaves
+/// either the old limit or the new one in force.
 /// </summary>
 internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
 {
@@ -138,8 +139,8 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
     }
 
     /// <summary>
-    /// Proposes one change of a role. Each change raises the auth revision, so the caller's own is outdated for the next one.
-    /// That does no harm, because these entries are checked only for the root role.
+    /// Proposes to add or delete a role. Each such change raises the auth revision, so the one in <c>caller</c> is outdated for
+    /// the next change. That does no harm: when these entries are applied, the only check is that their user has the root role.
     /// </summary>
     private async Task ChangeAsync(InternalRaftRequest request, AuthInfo? caller, ServerCallContext context)
     {
@@ -184,7 +185,10 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
         return response;
     }
 
-    /// <summary>Root sees all limits. Other users see their own, and those of prefixes that they may read as a whole.</summary>
+    /// <summary>
+    /// Root sees all limits, and so does everybody while authentication is off. Other users see their own, and those of prefixes
+    /// that they may read as a whole.
+    /// </summary>
     private bool MaySee(AuthInfo? caller, LimitRole limit)
     {
         AuthView view = services.Member.Auth.View;

@@ -295,7 +295,10 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         services.Member.Keyspace.OldStates
         .Hold(await services.Member.SnapshotAsync(context.CancellationToken).ConfigureAwait(false), holder);
 
-    /// <summary>Yields the hash so far after each bucket name and each pair.</summary>
+    /// <summary>
+    /// Computes the CRC-32C of the whole database, and yields the value so far after each bucket name and each pair, so that the
+    /// caller can pause. It leaves out the consistent index, the term and the storage version.
+    /// </summary>
     private static IEnumerable<uint> HashSteps(BoltReadTransaction copy)
     {
         uint hash = 0;

@@ -7,7 +7,8 @@ namespace Quorate.Server.Api.Services;
 
 /// <summary>
 /// The gRPC service that tells clients which peers this member hears from, because a client alone cannot tell a dead member from
-/// a firewall. It also receives the offers of spares, and requests to drain a host.
+/// a firewall. It also receives the offers of spares (standby processes that can replace a voter), and requests to drain a host,
+/// which announce that it is to leave the cluster.
 /// </summary>
 internal sealed class PeerContactService(ServiceContext services) : Contacts.ContactsBase
 {

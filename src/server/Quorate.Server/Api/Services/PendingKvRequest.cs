@@ -10,9 +10,14 @@ namespace Quorate.Server.Api.Services;
 /// the outermost method of a call is suspended. Suspending an async method in every layer would add a quarter to the cost of a
 /// put on a single member.
 /// </summary>
-/// <param name="Request">A read, the proposal of a write, or the task of a write whose caller is not known yet.</param>
-/// <param name="Start">A <see cref="System.Diagnostics.Stopwatch"/> timestamp.</param>
-/// <param name="Caller">The user for whom a write was proposed.</param>
+/// <param name="Request">
+/// The RangeRequest or TxnRequest of a read, or the InternalRaftRequest of a write. If the caller of a write could not be
+/// identified at once, it is instead the task that performs the whole write.
+/// </param>
+/// <param name="Start">
+/// When the proposal or the read began, as a <see cref="System.Diagnostics.Stopwatch"/> timestamp; 0 if <c>Request</c> is a task.
+/// </param>
+/// <param name="Caller">The user for whom a write was proposed; null for reads, for tasks and without a login.</param>
 internal readonly record struct PendingKvRequest(KvService Service, object Request, ServerCallContext Context, long Start,
     ValueTask<object> Consensus, AuthInfo? Caller = null) : ICriticalNotifyCompletion
 {

@@ -12,7 +12,9 @@ internal static class RangeStreamSender
     private const int FirstCount = 10;
 
     /// <param name="targetSize">The intended size of a message in bytes.</param>
-    /// <param name="isWhole">Whether only the size ends a message, and not the number of its pairs.</param>
+    /// <param name="isWhole">
+    /// True to fill even the first message up to twice the target size; false to begin with <c>FirstCount</c> pairs.
+    /// </param>
     public static async Task SendAsync(GrpcCall call, LazyResponse response, long targetSize, bool isWhole)
     {
         response.Read.Failed += call.Stream.BreakOff;
@@ -34,7 +36,8 @@ internal static class RangeStreamSender
         }
         catch
         {
-            // If the server has given up the read, throw the error that says why, instead of the generic one from the stream.
+            // If the server has ended the database read behind this response, as it may for a slow client, throw the error that
+            // says why, instead of the generic one from the stream.
             response.Read.ThrowIfEnded();
             throw;
         }

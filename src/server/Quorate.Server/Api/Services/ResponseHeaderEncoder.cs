@@ -6,7 +6,7 @@ namespace Quorate.Server.Api.Services;
 /// <summary>Encodes the header of a response, which is its first field, without creating a message.</summary>
 internal readonly struct ResponseHeaderEncoder(IMember member, long revision)
 {
-    /// <summary>The maximum size: a tag, a length, and four numbers with their tags.</summary>
+    /// <summary>The maximum size of the encoded header in bytes: a tag, a length, and four numbers with their tags.</summary>
     public const int MaxSize = 2 + (4 * WireFieldWriter.MaxField);
 
     private const byte Tag = 0x0a;

@@ -35,14 +35,17 @@ internal sealed class ResponseOutline
         Write(response.Message);
     }
 
-    /// <summary>The size of the whole message without its prefix, in bytes.</summary>
+    /// <summary>The size of the whole message with its pairs but without gRPC's prefix, in bytes.</summary>
     public long MessageSize { get; }
 
     public ReadOnlySpan<byte> Bytes => _bytes.AsSpan(0, _length);
 
     public List<Gap> Gaps { get; } = new(1);
 
-    /// <summary>Returns the size of the response's message, or of a part of it, with the pairs.</summary>
+    /// <summary>
+    /// Returns the encoded size in bytes of <c>part</c>, including its key-value pairs. The part is the response's message or a
+    /// message nested in it.
+    /// </summary>
     public static long SizeOf(LazyResponse response, IMessage? part)
     {
         long size = part is null ? 0 : response.RowsOf(part)?.Size ?? 0;
@@ -154,7 +157,7 @@ internal sealed class ResponseOutline
         return _bytes.AsSpan(_length);
     }
 
-    /// <param name="Offset">Its place in <see cref="Bytes"/>.</param>
-    /// <param name="Tag">The tag before each pair.</param>
+    /// <param name="Offset">The position in <see cref="Bytes"/> at which the gap's key-value pairs are to be inserted.</param>
+    /// <param name="Tag">The protobuf field tag that must be written before each of these pairs.</param>
     public readonly record struct Gap(int Offset, byte Tag, ResponseRows Rows);
 }

@@ -17,8 +17,8 @@ namespace Quorate.Server.Api.Services;
 internal sealed class SpaceUsageService(ServiceContext services) : Space.SpaceBase
 {
     /// <summary>
-    /// The memory in bytes that is charged for each row of the requested limit: one prefix and one key of the response, both as
-    /// objects and encoded.
+    /// The memory in bytes that is charged for each row that the request's limit allows. The response can have one prefix and one
+    /// key for each, and holds both twice: as objects and encoded.
     /// </summary>
     private const int BytesPerRow = 4 * SpaceTotals.MaxNameBytes;
 
@@ -32,7 +32,8 @@ internal sealed class SpaceUsageService(ServiceContext services) : Space.SpaceBa
         List<KeyRange> parts = member.Auth.ReadableParts(await services.CallerAsync(context).ConfigureAwait(false), whole);
         SpaceResponse response = await ScanAsync(request, parts, context).ConfigureAwait(false);
 
-        // Check the permissions again, because the scan may have seen keys that were written after the caller lost one.
+        // Check the permissions again, because the scan may have seen keys that were written after the caller lost the permission
+        // to read them.
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         parts.ForEach(part => member.Auth.CheckRange(caller, ByteString.CopyFrom(part.Start), ByteString.CopyFrom(part.End)));
 
@@ -60,7 +61,8 @@ internal sealed class SpaceUsageService(ServiceContext services) : Space.SpaceBa
         using Reservation cache = account.Reserve(null);
         try
         {
-            // Only one scan at a time gets a cache, because the budget cannot take its memory back.
+            // Only a scan that starts while no other one runs gets a cache of value lengths, because the memory budget cannot
+            // evict that cache in a shortage.
             int rows = Interlocked.Increment(ref _running) == 1 ? ValueLengthCache.CapacityFor(member.Keyspace, parts) : 0;
             var scan = new SpaceUsageScan(member.Keyspace, request, parts, cache.TryAdd(rows * ValueLengthCache.BytesPerRow)
                 ? rows : 0);

@@ -10,7 +10,8 @@ namespace Quorate.Server.Api.Services;
 
 /// <summary>
 /// Ends open watches when their callers lose the permission to read the ranges, or get a new password. etcd checks only when a
-/// watch is created, so a deleted user, or someone with a stolen password, receives every change until the connection ends.
+/// watch is created, so in etcd a deleted user, or someone with a stolen password, receives every change until the connection
+/// ends.
 /// </summary>
 /// <remarks>
 /// A change of users or roles must not slip between the permission check of a new watch and its creation. The stream is
@@ -48,11 +49,14 @@ internal sealed class WatchPermissions
         _callers[stream] = new Caller(certifiedName, Password: null, checksRanges);
 
     /// <summary>
-    /// Records the user of a stream. All watches of a stream belong to the same user. Call it before the permissions of a watch
-    /// are checked: that check fails if the password has changed since the token was verified.
+    /// Records the user of a stream, to whom all its watches belong, and the user's password hash. Call it before the permissions
+    /// of a watch are checked, or pass the view of that check. The check fails if the password has changed since the token was
+    /// verified, so a watch never runs with a newer password on record than its token's.
     /// </summary>
     /// <param name="name">The user's name; null if the caller is not authenticated.</param>
-    /// <param name="view">The users at the time of that check, if it is done already.</param>
+    /// <param name="view">
+    /// The users and roles against which the caller's permissions were already checked; null to use the current ones.
+    /// </param>
     public void SetCaller(WatchStream stream, string? name, AuthView? view = null)
     {
         // Record the password only when the stream's user changes. A user who was identified by a certificate is already recorded
@@ -66,7 +70,10 @@ internal sealed class WatchPermissions
 
     public void Forget(WatchStream stream) => _callers.TryRemove(stream, out _);
 
-    /// <summary>Checks a new watch again if users or roles have changed since its permissions were checked.</summary>
+    /// <summary>
+    /// Checks a stream again after a watch was created on it, if users or roles have changed since <c>checkedBy</c>, the view
+    /// against which that watch's permissions were checked.
+    /// </summary>
     public void Review(WatchStream stream, AuthView checkedBy)
     {
         if (!ReferenceEquals(_auth.View, checkedBy))
@@ -106,7 +113,8 @@ internal sealed class WatchPermissions
             return;
         }
 
-        // The age of the caller's token does not matter here, only whether the user may still read.
+        // Only whether the user may still read matters here, not the age of its token. The highest auth revision keeps the check
+        // from refusing the caller as outdated.
         AuthInfo? caller = name is null ? null : new AuthInfo(name, ulong.MaxValue);
         foreach ((long id, KeyRange range) in stream.Ranges())
         {

@@ -13,7 +13,9 @@ namespace Quorate.Server.Api.Services;
 /// Sends the responses of one watch stream. When it has much to send, it continues in turns of the fair scheduler, so that it
 /// does not delay other callers.
 /// </summary>
-/// <param name="writer">Takes <see cref="LazyWatchResponse"/>s or <see cref="WatchResponse"/>s.</param>
+/// <param name="writer">
+/// An <c>IServerStreamWriter</c> of either <see cref="LazyWatchResponse"/> or <see cref="WatchResponse"/>.
+/// </param>
 internal sealed class WatchSender(ServiceContext services, WatchStream stream, object writer, ServerCallContext call)
 {
     /// <summary>
@@ -45,7 +47,8 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
             _resumable?.BreakOff();
         };
 
-        // No variable here may refer to an output, or it would stay in memory while the stream is idle.
+        // Pass each WatchOutput on without storing it in a variable. A variable would keep the last one and its events in memory
+        // while the stream is idle.
         while (await SendAsync(await _pace.NextAsync(stream.ReadAsync(default)).ConfigureAwait(false), cancellation)
             .ConfigureAwait(false))
         {
@@ -78,7 +81,7 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
 
             await _pace.StepAsync(1 + (frame.Count * (long)eventCost) + (frame.Size / 4096));
 
-            // Send responses that are ready at the same time in one write.
+            // Send responses that are ready at the same time in one write. Only the last of such a batch (isLast) flushes it.
             _unsent += frame.Size;
             bool isLast = _unsent >= FlushBytes || (frame.IsLast && !stream.HasMore);
             CountLoad(output.Events is [var head, ..] ? head.Change.Key : [], frame.Size, isLast);

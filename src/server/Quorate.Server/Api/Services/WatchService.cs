@@ -16,7 +16,9 @@ namespace Quorate.Server.Api.Services;
 /// </summary>
 internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
 {
-    /// <summary>What handling a request costs, in the units of <see cref="LoopPacer"/>.</summary>
+    /// <summary>
+    /// The estimated work of handling one request, in the units of <see cref="LoopPacer"/>, which are about a microsecond.
+    /// </summary>
     private const int RequestCost = 4;
 
     private readonly WatchPermissions _permissions = new(services.Member.Auth, services.Accounts.Supervisor);
@@ -39,10 +41,11 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         _permissions.Add(stream, services.CertifiedNameOf(context));
         services.Calls.Load.Track(stream, () => ServiceContext.OriginOf(context));
 
-        // The spans of traced watches. Each lasts until its watch is cancelled or the stream ends.
+        // The trace spans of this stream's watches, by watch ID. Each lasts until its watch is cancelled or the stream ends.
         var spans = new Dictionary<long, Activity>();
 
-        // A random part keeps streams that were opened together from sending their progress at the same time.
+        // Lengthen the interval by up to a tenth at random, so that streams that were opened together do not send their progress
+        // notifications at the same time.
         using var timer = new PeriodicTimer(services.Options.WatchProgressInterval * (1 + (Random.Shared.NextDouble() / 10)),
             services.Member.Options.Time);
         Task sending = Task.CompletedTask, requests = sending, progress = sending;
@@ -52,7 +55,8 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
             progress = NotifyProgressAsync(stream, timer);
             sending = new WatchSender(services, stream, writer, context).RunAsync(ended.Token);
 
-            // After the client's half-close, the stream stays open and events continue.
+            // If the requests end without an error, the client has only closed its sending side. The stream then stays open, and
+            // events continue.
             await Task.WhenAny(sending, requests, progress).ConfigureAwait(false);
             if (requests.IsCompletedSuccessfully)
             {
@@ -106,14 +110,15 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
                     break;
             }
 
-            // Every request causes a response. So stop reading requests while the client is not reading responses, or those would
-            // pile up in the member's memory.
+            // Requests cause responses. So stop reading requests while the client is not reading responses, or the responses
+            // would pile up in the member's memory.
             await stream.WaitForRoomAsync(ended).ConfigureAwait(false);
         }
     }
 
     /// <summary>
-    /// Reads the next request. A malformed one ends the stream and counts as a failure; a disconnected client does not.
+    /// Reads the next request. Returns false if the client has finished sending or has disconnected, or the call has ended. A
+    /// request that is malformed or refused throws, and is counted as a stream failure in the metrics.
     /// </summary>
     private async ValueTask<bool> NextAsync(IAsyncStreamReader<WatchRequest> requests, CancellationToken ended)
     {

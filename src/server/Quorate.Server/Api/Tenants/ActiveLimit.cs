@@ -4,8 +4,9 @@ using Quorate.Protocol;
 namespace Quorate.Server.Api.Tenants;
 
 /// <summary>
-/// A limit of a user or a prefix that this member enforces, and how much of it is used. The object survives a change of the
-/// maximum. The lock of <see cref="TenantLimits"/> guards <see cref="InFlight"/> and the methods that take a reservation.
+/// A limit of a user or a prefix that this member enforces, and how much of it is used. When the maximum changes, the same object
+/// gets a new <c>Role</c>. The lock of <see cref="TenantLimits"/> guards <see cref="InFlight"/> and the methods that take a
+/// reservation.
 /// </summary>
 internal abstract class ActiveLimit(LimitRole role)
 {
@@ -24,11 +25,12 @@ internal abstract class ActiveLimit(LimitRole role)
     public WritesInFlight InFlight { get; } = new();
 
     /// <summary>
-    /// The part of the limit that is reserved for requests that this member has admitted, but not yet answered.
+    /// The part of the limit that is reserved for requests that this member has admitted, and that are not answered yet or whose
+    /// outcome is still unknown. Limits on the write rate and on the number of keys keep their own counts, and leave it 0.
     /// </summary>
     protected long Reserved { get; private set; }
 
-    /// <summary>The end of the text of a refusal, such as "may have 10 leases".</summary>
+    /// <summary>The end of the text of a refusal, such as "is limited to 10 leases".</summary>
     protected abstract string Rule { get; }
 
     public virtual LimitReservation ClaimOf(InternalRaftRequest request) =>

@@ -12,7 +12,7 @@ internal sealed class KeyCountLimit(LimitRole role, Keyspace keyspace) : ActiveL
 {
     private readonly KeyRange _range = new(role.Subject.ToByteArray(), KeyRange.EndOfPrefix(role.Subject.Span));
 
-    /// <summary>The number of pending puts of each key.</summary>
+    /// <summary>For each key under the prefix, the number of puts that have reserved room and not yet released it.</summary>
     private readonly Dictionary<ByteString, int> _pending = [];
 
     public override long Used => keyspace.CountKeys(_range);

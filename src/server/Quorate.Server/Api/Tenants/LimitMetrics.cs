@@ -9,8 +9,8 @@ namespace Quorate.Server.Api.Tenants;
 internal static class LimitMetrics
 {
     /// <summary>
-    /// The maximum number of limits that the limit service accepts. More can exist if somebody adds their roles directly, but
-    /// those get no metrics.
+    /// The maximum number of limits that the limit service accepts. Limits are stored as roles, so more can exist if somebody
+    /// adds such roles directly. Only this many get metrics.
     /// </summary>
     public const int MaxLimits = 1000;
 

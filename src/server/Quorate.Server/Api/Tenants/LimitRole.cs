@@ -68,7 +68,7 @@ internal sealed record LimitRole(Kind Kind, ByteString Subject, long Max)
         return new LimitRole((Kind)kind, Unescape(ForeignText.Encode(subject).ToByteArray()), max);
     }
 
-    /// <summary>Whether both are the same limit, whatever their maximums.</summary>
+    /// <summary>Whether both limit the same kind of use by the same user or prefix, whatever their maximums.</summary>
     public bool IsSameLimit(LimitRole other) => Kind == other.Kind && Subject == other.Subject;
 
     private static ByteString Unescape(byte[] text)

@@ -42,7 +42,10 @@ internal sealed class LimitTable
     public ActiveLimit? WatcherLimitOf(string user) =>
         _byUser.GetValueOrDefault(user)?.Find(static limit => limit.Role.Kind == Kind.Watchers);
 
-    /// <summary>Returns the limits of a request's user and of the keys that it may put; null if there are none.</summary>
+    /// <summary>
+    /// Returns the limits that a request must fit: those of the prefixes under which it may put keys, and those of its user.
+    /// Returns null if there are none, as for every request that neither puts a key nor grants a lease.
+    /// </summary>
     public List<ActiveLimit>? LimitsOf(InternalRaftRequest request)
     {
         List<ActiveLimit>? found = null;
@@ -137,7 +140,10 @@ internal sealed class LimitTable
 
         public ActiveLimit Limit => limit;
 
-        /// <summary>The next limit that applies to all keys under this prefix.</summary>
+        /// <summary>
+        /// The next limit that applies to all keys under this prefix: another limit of the same prefix, or else one of the
+        /// longest enclosing prefix. It is null if there is none.
+        /// </summary>
         public PrefixNode? Outer => outer;
     }
 }

@@ -23,12 +23,12 @@ internal sealed class PrefixByteLimit(LimitRole role, Keyspace keyspace, SizeSca
     private bool _isKnown;
 
     /// <summary>
-    /// The bytes up to the revision of the latest scan. While that scan runs, this is an estimate: the result of the scan before
-    /// it, plus the changes since.
+    /// The bytes under the prefix up to the revision of the latest scan. While that scan runs, or if it has failed, this is an
+    /// estimate: the previous value plus the changes up to that revision.
     /// </summary>
     private long _older;
 
-    /// <summary>The size of the changes after the revision of <see cref="_scan"/>.</summary>
+    /// <summary>The bytes of the changes under the prefix after the revision of <see cref="_scan"/>.</summary>
     private long _newer;
     private long _largestReserved;
 
@@ -71,7 +71,10 @@ internal sealed class PrefixByteLimit(LimitRole role, Keyspace keyspace, SizeSca
         }
     }
 
-    /// <summary>Discards the sum, because a snapshot has replaced the database.</summary>
+    /// <summary>
+    /// Marks the sum as unknown because a snapshot has replaced the database, so that its next use starts a new scan. The old sum
+    /// serves as an estimate until that scan ends.
+    /// </summary>
     public void Forget()
     {
         lock (_lock)

@@ -15,7 +15,7 @@ internal sealed class SizeScanRunner(IMember member)
 
     private readonly WaitingJobs _jobs = new();
 
-    /// <summary>Returns false if the database could not be read.</summary>
+    /// <summary>Runs a scan to its end. Returns false if it has failed, for example because the member has stopped.</summary>
     public async Task<bool> RunAsync(HistorySizeScan scan)
     {
         var job = new Job(FairScheduler.Shared, _jobs);
@@ -40,7 +40,10 @@ internal sealed class SizeScanRunner(IMember member)
         }
     }
 
-    /// <summary>Waits for a scan, but not so long that the scan of a large prefix would make writes time out.</summary>
+    /// <summary>
+    /// Waits for a scan for at most <c>s_longestWait</c>. Writes under the scanned prefix wait for the returned task, and the
+    /// scan of a large prefix must not make them time out.
+    /// </summary>
     public async Task WaitBrieflyAsync(Task scan) =>
         await scan.WaitAsync(s_longestWait, member.Options.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 }

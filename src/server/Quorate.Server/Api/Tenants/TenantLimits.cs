@@ -26,7 +26,10 @@ internal sealed class TenantLimits
     private readonly Lock _loadLock = new();
     private readonly Lock _lock = new();
 
-    /// <summary>The watches of all users are counted, so that a new limit knows of those that are already open.</summary>
+    /// <summary>
+    /// The number of open watches of each user, by name. Users without a limit are counted too, so that a limit that is set later
+    /// includes the watches that are already open.
+    /// </summary>
     private readonly ConcurrentDictionary<string, WatchCounter> _watches = new();
     private volatile LimitTable? _table;
     private bool _followsKeys;
@@ -43,7 +46,10 @@ internal sealed class TenantLimits
     /// <summary>All limits: those of users, then those of prefixes.</summary>
     public IReadOnlyList<ActiveLimit> All => _table?.All ?? [];
 
-    /// <summary>Proposes a request, but throws if it would exceed a limit.</summary>
+    /// <summary>
+    /// Proposes a request, unless it would exceed a limit of its user or of a prefix. In that case the result fails with
+    /// RESOURCE_EXHAUSTED.
+    /// </summary>
     public ValueTask<object> ProposeAsync(InternalRaftRequest request, ICall? call, CancellationToken cancellation) =>
         _table?.LimitsOf(request) is { } limits
             ? ProposeWithinAsync(request, limits, call, call?.CancellationToken ?? cancellation)
@@ -74,8 +80,8 @@ internal sealed class TenantLimits
     private async ValueTask<object> ProposeWithinAsync(InternalRaftRequest request, List<ActiveLimit> limits, ICall? call,
         CancellationToken cancellation)
     {
-        // Check the permissions before reserving. Otherwise a user could fill the limit of another user's prefix with writes that
-        // are denied only later, and could learn its use from the refusals.
+        // Check the permissions before reserving. Without this, a user could fill the limit of another user's prefix with writes
+        // that are denied only later, and could learn from the refusals how full that prefix is.
         if (!IsPermitted(request))
         {
             // This member's state may be outdated: the permission may just have been granted.
@@ -113,8 +119,8 @@ internal sealed class TenantLimits
             }
             else
             {
-                // The write has timed out or was cancelled, but it may be in the log and be applied later, so its reservation
-                // stays.
+                // The outcome is unknown, as after a timeout or a cancellation. The write may be in the log and be applied later,
+                // so its reservation stays.
                 _uncertain.Add(claims);
             }
 
@@ -152,8 +158,8 @@ internal sealed class TenantLimits
 
     /// <summary>Reserves room in all limits and returns null, or reserves nothing and returns a limit without room.</summary>
     /// <param name="answered">
-    /// A task that completes when pending writes have been answered, after which the limit may have room; null if the refusal is
-    /// final.
+    /// If a limit is returned: a task that completes when pending writes have been answered, after which that limit may have
+    /// room, or null if waiting would not help.
     /// </param>
     private ActiveLimit? TryReserve(InternalRaftRequest request, List<ActiveLimit> limits, LimitReservation[] claims,
         out Task? answered)

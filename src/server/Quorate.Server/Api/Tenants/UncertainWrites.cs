@@ -16,8 +16,8 @@ internal sealed class UncertainWrites(IMember member, Action<LimitReservation[]>
     private bool _isWaiting;
 
     /// <summary>
-    /// The claims that are being waited for now. They are kept in a field so that they are still released if the supervisor
-    /// restarts the task.
+    /// The reservations that <c>ReleaseAllAsync</c> will release at the end of its current wait; null if there are none. They are
+    /// kept in a field so that they are still released if that task fails and the supervisor restarts it.
     /// </summary>
     private LimitReservation[]? _releasing;
 

@@ -3,7 +3,8 @@ using Quorate.Protocol;
 namespace Quorate.Server.Api.Tenants;
 
 /// <summary>
-/// Limits the puts and lease grants of a user on this member. It is a leaky bucket that holds the writes of one second.
+/// Limits the puts and lease grants of a user on this member. It is a leaky bucket: each write adds one to its level, and
+/// <c>Role.Max</c> is both its capacity and what drains from it in a second.
 /// </summary>
 internal sealed class WriteRateLimit(LimitRole role, TimeProvider time) : ActiveLimit(role)
 {

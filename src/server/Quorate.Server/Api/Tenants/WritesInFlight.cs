@@ -13,8 +13,8 @@ internal sealed class WritesInFlight
     public void Add() => _count++;
 
     /// <summary>
-    /// Counts a response. If it is the last one that callers wait for, returns their completion source, which the caller must
-    /// complete outside its lock.
+    /// Counts a write as answered. If that ends the wait that <c>WhenAnswered</c> has begun, returns the wait's completion
+    /// source, which the caller must complete outside its lock; otherwise null.
     /// </summary>
     public TaskCompletionSource? Remove()
     {
@@ -23,8 +23,8 @@ internal sealed class WritesInFlight
     }
 
     /// <summary>
-    /// Returns a task that completes after as many responses as there were pending writes when the wait began; null if there are
-    /// none. Later callers share the same wait.
+    /// Returns a task that completes once as many writes have been answered as were pending when the wait began; null if no write
+    /// is pending. A caller that arrives during a wait shares it.
     /// </summary>
     public Task? WhenAnswered(TaskCreationOptions options)
     {

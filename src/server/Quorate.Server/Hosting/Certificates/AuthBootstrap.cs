@@ -5,8 +5,9 @@ using Member = Quorate.Server.Replication.Member;
 namespace Quorate.Server.Hosting.Certificates;
 
 /// <summary>
-/// Enables authentication in a new cluster with a secret, before the member serves its first client. Each step follows from the
-/// replicated state, so all members may do this at once, and a restart continues it.
+/// Enables authentication in a new cluster that uses a cluster secret, before the member serves its first client. It adds the
+/// role root and the user root, grants the role, and enables authentication. The replicated state determines the next step, so
+/// all members may do this at once, and a restarted member continues it.
 /// </summary>
 internal static class AuthBootstrap
 {
@@ -14,8 +15,8 @@ internal static class AuthBootstrap
 
     public static async Task EnableAsync(Member member)
     {
-        // Do this only while no key was ever written. A cluster that has stored keys has clients, which enabling authentication
-        // would lock out.
+        // Do this only while no key was ever written, that is, while the store is at its initial revision 1. A cluster that has
+        // stored keys has clients, which enabling authentication would lock out.
         while (!member.Auth.IsEnabled && member.Keyspace.Revision <= 1 && !member.Ending.IsCancellationRequested)
         {
             try
@@ -27,7 +28,8 @@ internal static class AuthBootstrap
             }
             catch (Exception error) when (error is EtcdException or OperationCanceledException)
             {
-                // Another member has already done this step, or the leader has changed. Look at the state again.
+                // The step has failed, for example because another member has already done it or the leader has changed. Pause,
+                // and look at the state again.
                 await Task.Delay(s_retryPause).ConfigureAwait(false);
             }
         }

@@ -5,7 +5,7 @@ namespace Quorate.Server.Hosting.Certificates;
 
 /// <summary>
 /// Inspects a member's certificates every two seconds. It publishes their expiry times as metrics, and reports those that expire
-/// soon or cannot be used as findings of the member.
+/// soon or cannot be used as findings of the member, the concerns that appear in its log and in the cluster's health assessment.
 /// </summary>
 /// <param name="secret">Null if the member has no cluster secret.</param>
 internal sealed class CertificateMonitor(Member member, IReadOnlyList<TlsRoleInspector> uses, ClusterSecretMonitor? secret)

@@ -9,14 +9,16 @@ using Quorate.Transport.Tls;
 namespace Quorate.Server.Hosting.Certificates;
 
 /// <summary>
-/// Checks a member's cluster secret on behalf of its rotation. It closes connections whose CA has been retired, and reports the
-/// callers that still use a previous CA or an expiring certificate.
+/// Supports the rotation of a member's cluster secret, the file with the CAs of the cluster. It closes connections whose CA has
+/// been retired, and reports the callers that still use a previous CA or an expiring certificate. It also warns if the cluster
+/// allows plain HTTP or has authentication disabled.
 /// </summary>
 internal sealed class ClusterSecretMonitor(Member member, SecretFlags flags, ReloadingFile<ClusterSecret> file,
     TlsCallerRegistry peers, TlsCallerRegistry clients, EtcdLog log)
 {
     /// <summary>
-    /// The most callers that a report names. The limit is low because a member's report has to fit into an HTTP header.
+    /// The maximum number of callers that are reported for using a previous CA, and likewise for an expiring certificate. It is
+    /// low because the report that a member sends to its peers has to fit into an HTTP header.
     /// </summary>
     private const int MaxCallers = 4;
 

@@ -7,15 +7,15 @@ using Quorate.Transport.Tls;
 namespace Quorate.Server.Hosting.Certificates;
 
 /// <summary>
-/// The certificate that a member presents, and the CAs with which it verifies others, in one role such as "peer" or "server". It
-/// is not thread-safe: only one task inspects it.
+/// Checks the certificate that a member presents, and the CAs with which it verifies others, for expiry and other problems. It
+/// covers one role, such as "peer" or "server". It is not thread-safe: only one task uses it.
 /// </summary>
-/// <param name="name">A label for metrics.</param>
+/// <param name="name">The name of the role, which labels its metrics.</param>
 /// <param name="own">Null if the member presents no certificate in this role.</param>
 internal sealed class TlsRoleInspector(string name, ICertificateSource? own, string certFile, CertificateTrust trust,
     string caFile)
 {
-    /// <summary>The public keys of the CAs that have verified a certificate, also in earlier versions of the file.</summary>
+    /// <summary>The public keys of the CAs that have verified a certificate, remembered across reloads of the CA file.</summary>
     private readonly HashSet<string> _usedKeys = [];
     private bool _hadValidPath;
 
@@ -49,7 +49,7 @@ internal sealed class TlsRoleInspector(string name, ICertificateSource? own, str
 
         // Peers usually have certificates from the same CA, so a CA file that does not verify the member's own certificate
         // suggests that it will refuse its peers. Some setups are like that on purpose, so this is reported only if the file did
-        // verify it earlier. It does not apply to the client port.
+        // verify it earlier. Only the role "peer" is checked in this way.
         _hadValidPath |= hasValidPath && name == "peer";
         if (chain is [var leaf, ..] && leaf.NotBefore > now)
         {
@@ -73,7 +73,7 @@ internal sealed class TlsRoleInspector(string name, ICertificateSource? own, str
     /// <summary>
     /// Lists the CAs whose expiry matters: those in the member's own chain, and the trusted ones in use. A CA that was renewed
     /// with the same key is listed once, with its latest expiry. Within the chain only the leaf's issuer can be essential,
-    /// because chains often end with a cross certificate that nobody needs.
+    /// meaning that connections fail once it expires, because chains often end with a cross certificate that nobody needs.
     /// </summary>
     private IEnumerable<UsedCertificate> DescribeCas(X509Certificate2[] chain, TrustAnchors? anchors, bool hasValidPath)
     {

@@ -4,7 +4,8 @@ namespace Quorate.Server.Hosting.Configuration;
 
 /// <summary>
 /// Parses the server's command line by the rules of Go's flag package (spec 06 §1): one hyphen means the same as two, and the
-/// first other argument ends the flags. etcdctl and the proxies follow different rules (FlagSet in Quorate.CommandLine).
+/// first argument that is not a flag or its value ends the flags. etcdctl and the proxies follow different rules (FlagSet in
+/// Quorate.CommandLine).
 /// </summary>
 internal sealed class CommandLineParser
 {
@@ -24,7 +25,9 @@ internal sealed class CommandLineParser
 
     /// <exception cref="FlagException">The command line is malformed.</exception>
     /// <exception cref="HelpException">It asks for help.</exception>
-    /// <exception cref="OptionsException">It has other arguments than flags, or a flag under two names.</exception>
+    /// <exception cref="OptionsException">
+    /// It has an argument that is not a flag, or sets a flag under both its old and its new name.
+    /// </exception>
     public static ConfiguredValues Parse(IReadOnlyList<string> arguments) => new CommandLineParser(arguments).ParseAll();
 
     private static FlagException Undefined(string name) => new($"flag provided but not defined: -{name}");

@@ -21,7 +21,9 @@ internal sealed class ConfigFile
     private ConfigFile(string path) => _path = path;
 
     /// <summary>Reads the settings of a file, with a note for each key that has no effect.</summary>
-    /// <exception cref="OptionsException">The file cannot be read. The message names the line and the key.</exception>
+    /// <exception cref="OptionsException">
+    /// The file cannot be read or is invalid. For invalid content, the message names the line or the setting.
+    /// </exception>
     public static ConfiguredValues Read(string path) => new ConfigFile(path).Parse(ReadText(path));
 
     private static string ReadText(string path)
@@ -65,8 +67,8 @@ internal sealed class ConfigFile
                 : ErrorAt((int)Math.Max(error.Start.Line, error.End.Line), $"invalid YAML: {error.Message}");
         }
 
-        // Other unknown keys only cause a warning. But if a cluster secret is empty, misspelt or in the wrong section, ignoring
-        // it would start the member without TLS and authentication, so that is an error.
+        // An unknown key normally causes only a warning. But if the key for the cluster secret is empty, misspelt or in the wrong
+        // section, ignoring it would start the member without TLS and authentication, so that is an error.
         string secret = s_flags.Security.Secret.File.Name;
         return _secretLine is { } mention && _result.Values.GetValueOrDefault(secret, "").Length == 0
             ? throw ErrorAt(mention, $"this secret would be ignored; write \"{secret}: PATH\" at the top of the file")
@@ -118,7 +120,7 @@ internal sealed class ConfigFile
             }
             else if (value is not YamlValue.Scalar { IsNull: true })
             {
-                // An empty value keeps the default.
+                // A key without a value (YAML's null) does not get here, so its flag keeps the default.
                 WarnIfRepeated(key, line);
                 if (ReadValue(flag, key, value, line) is { } text)
                 {
@@ -224,7 +226,10 @@ internal sealed class ConfigFile
         throw new FileUrlException(reported, $"{error} ({_result.Places[flag.Name]})");
     }
 
-    /// <summary>Converts a value to the text that its flag expects, from every form with an unambiguous meaning.</summary>
+    /// <summary>
+    /// Converts a YAML value to the text that its flag would have on the command line. For example, a list is joined with commas,
+    /// and "yes" becomes "true". Throws if the value does not suit the flag's type.
+    /// </summary>
     private string TextOf(FlagDefinition flag, string key, YamlValue value, int line)
     {
         bool takesList = flag.Kind is FlagKind.List or FlagKind.Urls or FlagKind.Endpoints
@@ -274,7 +279,7 @@ internal sealed class ConfigFile
 
     /// <summary>
     /// Converts a YAML number to the text of a flag: decimal digits, followed by "ns" for a duration. Returns null if the text is
-    /// not a whole number, or is out of the flag's range.
+    /// not a whole number, or does not fit the flag's 64-bit type.
     /// </summary>
     private static string? NumberText(FlagKind kind, string text)
     {

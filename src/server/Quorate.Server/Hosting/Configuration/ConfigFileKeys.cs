@@ -2,7 +2,10 @@ using Quorate.Server.Hosting.Flags;
 
 namespace Quorate.Server.Hosting.Configuration;
 
-/// <summary>The keys of a configuration file, with dots between sections (spec 06 §3).</summary>
+/// <summary>
+/// The keys that a configuration file may have, and their flags. A nested key is written with its sections, as in "section.key"
+/// (spec 06 §3).
+/// </summary>
 internal static class ConfigFileKeys
 {
     private static readonly Dictionary<string, FlagDefinition> s_flags =
@@ -15,7 +18,10 @@ internal static class ConfigFileKeys
 
     public static bool IsSection(string key) => s_sections.Contains(key);
 
-    /// <summary>Returns advice for a key that sets no flag; null if no flag has a similar name.</summary>
+    /// <summary>
+    /// Returns advice for a key that sets no flag: how to spell it and in which section, or that only the command line can set
+    /// it. Returns null if no flag has a similar name.
+    /// </summary>
     public static string? HintFor(string key)
     {
         if (ServerFlags.ByName.GetValueOrDefault(key) is { FileKey: null })

@@ -7,7 +7,10 @@ internal static class EnvironmentVariables
 {
     /// <summary>Adds the values of the variables to those of the command line.</summary>
     /// <exception cref="OptionsException">A value is invalid.</exception>
-    /// <exception cref="ShadowedVariableException">The command line sets the same flag, and Go etcd has that flag.</exception>
+    /// <exception cref="ShadowedVariableException">
+    /// A variable's flag is also on the command line. This is thrown only for flags that Go etcd has; for Quorate's own, the
+    /// command line wins.
+    /// </exception>
     public static void AddTo(ConfiguredValues configured, IReadOnlyDictionary<string, string> environment)
     {
         Dictionary<string, FlagDefinition> byVariable = ServerFlags.All.ToDictionary(flag => flag.Variable);

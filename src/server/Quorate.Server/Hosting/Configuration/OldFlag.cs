@@ -22,7 +22,9 @@ internal sealed record OldFlag
         ["experimental-txn-mode-write-with-shared-buffer"] = "TxnModeWriteWithSharedBuffer",
     };
 
-    /// <summary>The removed flags that are accepted but ignored, each with the explanation for its warning.</summary>
+    /// <summary>
+    /// The removed flags, each with the explanation for its warning. They are ignored, unless <c>Accepts</c> refuses their value.
+    /// </summary>
     private static readonly Dictionary<string, string> s_gone = new()
     {
         ["enable-v2"] = NoV2,
@@ -45,7 +47,10 @@ internal sealed record OldFlag
 
     public string Name { get; }
 
-    /// <summary>The current flag, which defines the valid values; null if the old flag has no effect.</summary>
+    /// <summary>
+    /// The definition of the valid values: the renamed flag's, or a boolean one if a feature gate has replaced the old flag. It
+    /// is null if the old flag was removed and has no effect.
+    /// </summary>
     public FlagDefinition? Flag { get; private init; }
 
     /// <summary>
@@ -72,7 +77,10 @@ internal sealed record OldFlag
         return $"--{Name} is deprecated: use --{replacement} instead";
     }
 
-    /// <summary>Returns the old flag with a name; null if there is none.</summary>
+    /// <summary>
+    /// Returns the old flag with this name; null if there is none. Any current flag with the prefix "experimental-" counts as
+    /// one.
+    /// </summary>
     public static OldFlag? Find(string name)
     {
         if (s_gone.ContainsKey(name))
@@ -99,7 +107,10 @@ internal sealed record OldFlag
     public static OldFlag? FindVariable(string variable) =>
         Find(variable["ETCD_".Length..].ToLowerInvariant().Replace('_', '-'));
 
-    /// <summary>Adds the values under the flags' current names. Call it after all other settings were read.</summary>
+    /// <summary>
+    /// Adds the values of old flags to <c>values</c>, under the flags' current names or as feature gates. Call it after the other
+    /// settings of the same source were read, so that it can detect a flag that is set under both names.
+    /// </summary>
     /// <exception cref="OptionsException">The old and the new flag are both set.</exception>
     public static void Apply(IEnumerable<(OldFlag Flag, string Value)> given, Dictionary<string, string> values)
     {

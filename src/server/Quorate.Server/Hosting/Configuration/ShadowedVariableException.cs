@@ -3,7 +3,8 @@ using System.ComponentModel;
 namespace Quorate.Server.Hosting;
 
 /// <summary>
-/// A setting was given both as a flag and as an environment variable. That is an error even if the values are equal (spec 06 §2).
+/// A setting that Go etcd has was given both as a flag and as an environment variable. That is an error even if the values are
+/// equal (spec 06 §2).
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ShadowedVariableException(string variable) : Exception(

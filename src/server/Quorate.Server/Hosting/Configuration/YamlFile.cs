@@ -12,10 +12,10 @@ internal sealed class YamlFile
     private YamlFile(TextReader text) => _parser = new Parser(text);
 
     /// <summary>Returns the top-level value. Throws a <see cref="YamlException"/> if the text is malformed.</summary>
-    /// <param name="ignored">Receives the later documents.</param>
+    /// <param name="ignored">Receives each document after the first, so that the caller can warn that it is not used.</param>
     public static YamlValue Read(string text, Action<YamlValue>? ignored = null)
     {
-        // Non-breaking spaces look like normal ones, but YAML does not treat them as spaces.
+        // Non-breaking spaces look like normal ones, but YAML does not treat them as spaces, so replace them.
         using var reader = new StringReader(text.Replace('\u00a0', ' '));
         var file = new YamlFile(reader);
         try
@@ -84,7 +84,8 @@ internal sealed class YamlFile
     {
         Scalar scalar = _parser.Consume<Scalar>();
 
-        // Word processors replace quotes by typographic ones, which YAML treats as part of the text.
+        // Word processors replace quotes by typographic ones, which YAML treats as part of the text. Remove such a pair, and
+        // treat the value as quoted.
         return scalar.Style == ScalarStyle.Plain && scalar.Value is [var first, .. var inner, var last] && IsQuotes(first, last)
             ? new YamlValue.Scalar(inner, IsPlain: false)
             : new YamlValue.Scalar(scalar.Value, scalar.Style == ScalarStyle.Plain);

@@ -19,8 +19,8 @@ internal static partial class MemoryLock
             return;
         }
 
-        // Lock memory only if the amount is unlimited. With a limit, a later allocation could fail and end the member, which
-        // would be worse than swapping.
+        // Lock memory only if the amount is unlimited, or the process runs as root, which is normally exempt from the limit. With
+        // a limit, a later allocation could fail and end the member, which would be worse than swapping.
         bool isUnlimited = getrlimit(LockedMemory, out ResourceLimit limit) == 0 && limit.Soft == ulong.MaxValue;
         if (!isUnlimited && geteuid() != 0)
         {

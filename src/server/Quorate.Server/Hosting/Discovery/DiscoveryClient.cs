@@ -113,8 +113,8 @@ internal sealed class DiscoveryClient(string name, ClusteringFlags clustering, E
     }
 
     /// <summary>
-    /// Retries a request until it succeeds, because the discovery service may not be running yet. The pauses grow
-    /// from 2 s to 256 s.
+    /// Retries a request after every etcd error except a denied permission, because the discovery service may not be running yet.
+    /// The pauses grow from 2 s to 256 s.
     /// </summary>
     private async Task<T> RetryAsync<T>(Func<Task<T>> request, string what, CancellationToken cancellation)
     {
