@@ -58,7 +58,10 @@ public interface IMember
 
     ulong AppliedIndex { get; }
 
-    /// <summary>Whether the member serves clients: it has published its name and client URLs in the cluster.</summary>
+    /// <summary>
+    /// Whether the member serves clients: since its start, it has published its name and client URLs in the cluster, and has
+    /// passed the checks that <see cref="MemberOptions.AwaitsAdmission"/> may require.
+    /// </summary>
     bool IsReady { get; }
 
     /// <summary>Number of proposals by this member's callers that are not applied yet.</summary>
@@ -93,8 +96,8 @@ public interface IMember
     internal TimeSpan? ReplacementDue => null;
 
     /// <summary>
-    /// Handles the offer of a host to be a spare. Any member adds the host to its list of spares; the leader also takes the next
-    /// step to make it a voter, if one is needed.
+    /// Handles the offer of a host to be a spare, which waits until the cluster needs another voter. Any member adds the host to
+    /// its list of spares. If a voter is needed, the leader also takes the next step to make the host one.
     /// </summary>
     internal Task<Protocol.Verdicts.SpareOfferResponse> OfferSpareAsync(Protocol.Verdicts.SpareOfferRequest offer) =>
         throw new NotSupportedException();
@@ -192,8 +195,8 @@ public interface IMember
     Task<LeaseTimeToLiveResponse> LeaseTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation);
 
     /// <summary>
-    /// Renews a lease if this member is the leader, otherwise throws. Followers forward their requests to it. Null if the lease
-    /// is unknown or expired.
+    /// Renews a lease if this member is the leader, otherwise throws. It also serves the renewals that followers forward. Returns
+    /// the TTL in seconds, or null if the lease is unknown or expired.
     /// </summary>
     Task<long?> RenewLocalLeaseAsync(long id, CancellationToken cancellation);
 
@@ -206,7 +209,10 @@ public interface IMember
 
     Task<LeaseTimeToLiveResponse> LocalLeaseTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation);
 
-    /// <summary>Commits everything applied so far, and opens a view of the database with it. The caller disposes it.</summary>
+    /// <summary>
+    /// Commits everything applied so far to the database, and opens a read transaction that includes it. The caller disposes the
+    /// transaction.
+    /// </summary>
     Task<Quorate.Storage.Bolt.BoltReadTransaction> SnapshotAsync(CancellationToken cancellation);
 
     Task DefragmentAsync(CancellationToken cancellation);

@@ -24,7 +24,7 @@ public sealed partial class MemberMetrics
     private LabeledFamily<Histogram>? _snapshotSendTimes;
     private LabeledFamily<Histogram>? _snapshotReceiveTimes;
 
-    /// <summary>Size of the messages, without gRPC's framing.</summary>
+    /// <summary>The total size of the messages that clients have sent, in bytes and without gRPC's framing.</summary>
     public Counter ClientReceivedBytes =>
         field ??= Count("etcd_network_client_grpc_received_bytes_total", "Bytes of requests that came from clients.");
 

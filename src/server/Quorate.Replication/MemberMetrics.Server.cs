@@ -68,13 +68,13 @@ public sealed partial class MemberMetrics
     /// <summary>Counts an alarm that an applied request has raised (+1) or cleared (−1).</summary>
     public void CountAlarm(ulong memberId, string type, int difference) => _alarms!.With(type, $"{memberId:x}").Add(difference);
 
-    /// <summary>Returns the durations of applying one kind of request, such as Put. Callers should keep the result.</summary>
+    /// <summary>Returns the histogram of the time to apply one kind of request, such as Put. Keep it to avoid lookups.</summary>
     public Histogram ApplyTimes(string operation, bool isSuccess) =>
         _applyTimes!.With(operation, isSuccess ? "true" : "false", "v3");
 
     public Histogram RangeTimes(bool isSuccess) => _rangeTimes!.With(isSuccess ? "true" : "false");
 
-    /// <summary>Returns the durations of one kind of request, including consensus (3.7).</summary>
+    /// <summary>Returns the histogram of the total duration of one kind of request, including the wait for consensus.</summary>
     public Histogram RequestTimes(string type, bool isSuccess) => _requestTimes!.With(isSuccess ? "true" : "false", type);
 
     private void RegisterServer()

@@ -88,7 +88,7 @@ public sealed partial class MemberMetrics
     public Histogram WatchProgressSend => field ??= Times("etcd_debugging_server_watch_send_loop_progress_duration_seconds",
         "Duration of sending a progress notification.", s_disk);
 
-    /// <summary>In Unix seconds; 0 before the first compaction.</summary>
+    /// <summary>When the last compaction ended, in Unix seconds; 0 if none has ended since the member started.</summary>
     public Gauge LastCompaction =>
         field ??= _registry.Gauge("etcd_debugging_mvcc_db_compaction_last", "When the last compaction ended, in Unix seconds.");
 
@@ -110,9 +110,7 @@ public sealed partial class MemberMetrics
     public Histogram LeaseTtls =>
         field ??= Times("etcd_debugging_lease_ttl_total", "Seconds that leases were granted for.", Histogram.Doubling(1, 24));
 
-    /// <summary>
-    /// Registers metrics that etcd's server lists but never changes: those of the v2 store, which is empty, and of the proxy.
-    /// </summary>
+    /// <summary>Registers the metrics of the v2 store and the proxy, which etcd's server lists and which stay 0 here.</summary>
     private void RegisterUnused()
     {
         const string Store = "Always 0, because there is no v2 API.", Proxy = "Counted by `etcd grpc-proxy` only: 0.";

@@ -11,8 +11,9 @@ using Quorate.Server.Replication;
 namespace Quorate.Server.Operations;
 
 /// <summary>
-/// The metrics of a member, with etcd's names and labels (spec 06 §15). The code that does the work updates the counters, which
-/// neither allocates nor locks. Values that the member has anyway are read when the metrics are requested.
+/// The metrics of a member, with etcd's names and labels (spec 06 §15). The code that does the work updates the counters; once it
+/// has looked a counter up, that neither allocates nor locks. Values that the member has anyway are read when the metrics are
+/// requested.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class MemberMetrics
@@ -159,13 +160,12 @@ public sealed partial class MemberMetrics
             ? Math.Round((member.Options.Time.GetUtcNow() - longest - DateTimeOffset.UnixEpoch).TotalSeconds) : 0;
 
     /// <summary>
-    /// Whether a series is about a member that was removed. This is asked for each scrape, and not once at the removal, because a
-    /// snapshot can bring the removal too, and because a late message or the end of a transfer creates a series again. A removed
-    /// ID never returns, so no code counts in a dropped series that would be needed later.
+    /// Whether a series is about a removed member, whose id never returns, so that it can be dropped. Each scrape asks anew,
+    /// because a snapshot can bring a removal too, and a late message or the end of a transfer can create the series again.
     /// </summary>
     private bool IsOfRemovedMember(string label, string value, IMetric series)
     {
-        // An alarm outlives the member that raised it, and must stay visible until it is disarmed.
+        // An alarm's gauge names its member in server_id. The alarm outlives that member, so keep the gauge until it is 0.
         bool namesMember = label is "To" or "From" or "Remote" or "peer"
             || (label, series) is ("server_id", Gauge { Value: <= 0 });
         return namesMember && ulong.TryParse(value, NumberStyles.HexNumber, CultureInfo.InvariantCulture, out ulong id)

@@ -10,7 +10,7 @@ using Quorate.Storage.Files;
 
 namespace Quorate.Server.Replication;
 
-/// <summary>The settings of one member. Defaults are etcd's (spec 06).</summary>
+/// <summary>The settings of one member. Those that etcd has too default to etcd's values (spec 06).</summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial record MemberOptions
 {
@@ -51,12 +51,16 @@ public sealed partial record MemberOptions
     /// </summary>
     internal bool FencesSiblings { get; init; }
 
-    /// <summary>For a first start with --join, the cluster that lists this member as a learner; otherwise null.</summary>
+    /// <summary>
+    /// For a first start with --join, the cluster that already lists this member, as a learner or as the second of two voters. It
+    /// is null for a restart, and for the member that founds a cluster.
+    /// </summary>
     internal RemoteCluster? Enrolled { get; init; }
 
     /// <summary>
-    /// Whether the member waits for the checks of a cold start before it serves clients. Otherwise it serves as soon as it has
-    /// published its name and client URLs.
+    /// Whether the member serves clients only after it has checked the hosts of --join for a competing cluster once more. That is
+    /// required if no other voter was serving at its start. If this is false, it serves as soon as it has published its name and
+    /// client URLs.
     /// </summary>
     internal bool AwaitsAdmission { get; init; }
 
@@ -91,7 +95,10 @@ public sealed partial record MemberOptions
 
     public int MaxLearners { get; init; } = 1;
 
-    /// <summary>Whether the operator has agreed to lose data of etcd's v2 API. Otherwise the member refuses it.</summary>
+    /// <summary>
+    /// Whether the operator has agreed to lose data of etcd's v2 API. Without that, the member refuses to start from a data
+    /// directory that has such data.
+    /// </summary>
     internal bool DropsV2Keys { get; init; }
 
     /// <summary>Number of applied entries between two snapshots on disk.</summary>
@@ -100,7 +107,7 @@ public sealed partial record MemberOptions
     /// <summary>
     /// A snapshot is taken after this many bytes of applied entries, however few entries that is. A restart loads all entries
     /// after the last snapshot into memory. So the default is the least of an eighth of the heap, a quarter of the memory that
-    /// the data leaves free, and the size of two log files.
+    /// the data leaves free (but at least 1 MiB), and the size of two log files.
     /// </summary>
     public long SnapshotBytes
     {
@@ -109,7 +116,10 @@ public sealed partial record MemberOptions
         init;
     } = -1;
 
-    /// <summary>Number of entries that stay in memory after a snapshot, for slow followers.</summary>
+    /// <summary>
+    /// The number of applied entries that normally stay in memory for slow followers. Fewer stay if they are large, and more if
+    /// that saves a lagging member the snapshot of a large database.
+    /// </summary>
     public ulong SnapshotCatchUpEntries { get; init; } = 5_000;
 
     /// <summary>Limit on unacknowledged appends to one peer.</summary>
@@ -117,7 +127,8 @@ public sealed partial record MemberOptions
 
     /// <summary>
     /// Limit on log entries in memory, in bytes. It includes applied entries that slow followers may still need. Up to half of it
-    /// may be uncommitted entries. The default is an eighth of the heap, between 64 and 512 MiB, as far as there is room.
+    /// may be uncommitted entries. The default is an eighth of the heap, between 64 and 512 MiB, but no more than the log's share
+    /// of the <see cref="Heap"/>.
     /// </summary>
     public long MaxEntryBytes
     {
@@ -128,8 +139,9 @@ public sealed partial record MemberOptions
 
     /// <summary>
     /// Limit on log entries in the memory of a follower that applies them more slowly than they arrive, in bytes. Above it, the
-    /// follower drops appends. It should be above <see cref="MaxEntryBytes"/>: a follower that drops more than the leader keeps
-    /// needs a snapshot. The default is the log's share of the <see cref="Heap"/>.
+    /// follower drops appends until it has applied all committed entries or is below the limit again. It should be above
+    /// <see cref="MaxEntryBytes"/>: a follower that drops more than the leader keeps needs a snapshot. The default is the log's
+    /// share of the <see cref="Heap"/>.
     /// </summary>
     public long MaxBacklogBytes { get => field > 0 ? field : Heap.LimitOf(HeapPart.Log); init; }
 

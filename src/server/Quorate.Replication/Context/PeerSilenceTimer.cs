@@ -51,7 +51,8 @@ internal sealed class PeerSilenceTimer(MemberContext local)
         TimeSpan silence = !IsInOutage && !local.IsConnected(peer) && _silentSince.TryGetValue(peer, out long since)
             ? Time.GetElapsedTime(since) : TimeSpan.Zero;
 
-        // A connection may have come and gone between two ticks.
+        // A connection may have come and gone between two ticks, which Tick cannot see. So the silence is at most the time since
+        // the peer's last message.
         return local.Transport.SinceLastContact(peer) is { } heard && heard < silence ? heard : silence;
     }
 }

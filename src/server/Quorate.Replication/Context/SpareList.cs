@@ -4,14 +4,18 @@ using Quorate.Server.Membership;
 namespace Quorate.Replication.Context;
 
 /// <summary>
-/// The spares that have recently offered themselves to this member, and the hosts that an operator is draining. Spares and
-/// <c>member drain</c> repeat their requests, so the lists are kept only in memory. Thread-safe.
+/// The spares (hosts that wait until the cluster needs another voter) that have recently offered themselves to this member, and
+/// the hosts that an operator is draining. Spares and <c>member drain</c> repeat their requests, so the lists are kept only in
+/// memory. Thread-safe.
 /// </summary>
 internal sealed class SpareList(MemberContext local)
 {
     private const int MaxEntries = 100;
 
-    /// <summary>How long an offer or a drain counts unless it is repeated: several times the pause between two offers.</summary>
+    /// <summary>
+    /// How long a spare that is not a member stays listed after its last offer, and how long a drain counts as running after its
+    /// last request. It is several times the pause between two offers.
+    /// </summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan s_memory = TimeSpan.FromHours(1);
@@ -20,7 +24,7 @@ internal sealed class SpareList(MemberContext local)
     private readonly Dictionary<string, long> _drains = [];
     private readonly Dictionary<string, long> _stalls = [];
 
-    /// <summary>The spares that are no members yet.</summary>
+    /// <summary>The spares whose peer URLs belong to no member of the cluster yet.</summary>
     public Spare[] All => [.. WithLearners.Where(spare => MemberOf(spare) is null)];
 
     /// <summary>
@@ -44,15 +48,18 @@ internal sealed class SpareList(MemberContext local)
     public ClusterMember? MemberOf(Spare spare) =>
         local.Cluster.Members.Values.FirstOrDefault(member => member.PeerUrls.Intersect(spare.PeerUrls).Any());
 
-    /// <summary>Records an offer. Returns for how long the spare has been waiting without an obstacle.</summary>
+    /// <summary>
+    /// Records an offer, unless the spare is new and the list is full. Returns the time since the spare was first listed, or
+    /// since its last offer that named an obstacle to joining if that came later.
+    /// </summary>
     public TimeSpan Note(Spare spare)
     {
         lock (_offers)
         {
             Prune();
 
-            // A host that has restarted since its drain was not destroyed, so it may take a seat again. If "member drain" is
-            // still running, its next request records the drain anew.
+            // If the drain request is older than the host's uptime, the host has restarted since then instead of being destroyed,
+            // so it may become a voter again. If "member drain" is still running, its next request records the drain anew.
             if (spare.HasUptimeMs && AgeOf(_drains, spare.Name)?.TotalMilliseconds > spare.UptimeMs)
             {
                 _drains.Remove(spare.Name);
@@ -75,7 +82,10 @@ internal sealed class SpareList(MemberContext local)
         }
     }
 
-    /// <summary>Returns a copy of an offer with what this member knows about its host.</summary>
+    /// <summary>
+    /// Returns a copy of an offer with what this member has recorded in the last hour: an obstacle if the host was drained since
+    /// its process started, and a doubt, unless it has one, if the host stalled while it was joining.
+    /// </summary>
     /// <param name="age">The time since the offer.</param>
     public Spare Annotate(Spare offered, TimeSpan age = default)
     {

@@ -9,7 +9,10 @@ internal sealed class DivergenceState
     private volatile string? _reason;
     private volatile IReadOnlyList<string> _warnings = [];
 
-    /// <summary>Why the member serves no clients, and what to do; null unless it differs from a majority.</summary>
+    /// <summary>
+    /// Why the member has stopped serving clients because its keys differ from those of a majority, and what the operator can do;
+    /// null if it has not stopped for that reason.
+    /// </summary>
     public string? Reason => _reason;
 
     /// <summary>Is cancelled when the member stops serving clients, after <see cref="Reason"/> is set.</summary>
@@ -28,7 +31,10 @@ internal sealed class DivergenceState
         _found.Cancel();
     }
 
-    /// <summary>Refuses a call if the member differs from a majority. The error's code lets clients try another member.</summary>
+    /// <summary>
+    /// Refuses a client's call if the member has stopped serving because its keys differ from those of a majority. The error's
+    /// code lets clients try another member.
+    /// </summary>
     public void ThrowIfFound()
     {
         if (_reason is not null)

@@ -14,7 +14,7 @@ public sealed record Stall(string Part, string Task, TimeSpan Duration)
     internal const string LogOutput = "log_output";
     internal const string Progress = "progress";
 
-    // The tasks that are stages of a write.
+    // The values of Task for the stages of a write: committing its entry, applying it, and dispatching its events to watchers.
     internal const string Commit = "commit";
     internal const string Apply = "apply";
     internal const string Dispatch = "dispatch";

@@ -12,8 +12,8 @@ namespace Quorate.Replication.Joining;
 internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transport)
 {
     /// <summary>
-    /// Every this many rounds of requests, all endpoints get the full timeout again, because one that has failed may only be
-    /// slow.
+    /// Once in this many calls of <see cref="AskAllAsync"/>, all endpoints get the full timeout instead of
+    /// <see cref="s_shortTimeout"/>, because one that has failed may only be slow.
     /// </summary>
     private const int PatientLooks = 16;
 
@@ -75,8 +75,8 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             };
         }
 
-        // If all members that answered list each other, their lineages need no check here, because ConfirmAsync compares them
-        // later.
+        // Equal cluster ids do not rule out two clusters, such as an original and its restored copy; only their lineages differ.
+        // If all members that answered list each other, skip that comparison: ConfirmAsync makes it for the voters.
         if (answers.TrueForAll(answer => answers.TrueForAll(each => each.Members.Any(member =>
             member.PeerUrls.SequenceEqual(answer.Sender?.PeerUrls ?? [])))))
         {
@@ -108,11 +108,14 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
     }
 
     /// <summary>
-    /// Asks the voters at their peer ports, and checks that a majority of them describes one member just as a listing does. The
-    /// listing alone may be outdated, because etcd 3.4 answers MemberList without a quorum. The check also shows that the voters
-    /// accept this member's peer certificate. Returns the voters that agree, with their answers.
+    /// Asks the voters at their peer ports, and checks that a majority of them describes the concerned member just as
+    /// <paramref name="listing"/> does; throws a <see cref="JoinWaitException"/> if not. The listing alone may be outdated,
+    /// because etcd 3.4 answers MemberList without a quorum. The check also shows that the voters accept this member's peer
+    /// certificate. Returns the voters that agree, with their answers.
     /// </summary>
-    /// <param name="isConcerned">Selects the member, which may also be missing from the listing.</param>
+    /// <param name="isConcerned">
+    /// Selects the concerned member. If the listing has no such member, a voter agrees by not listing one either.
+    /// </param>
     public async Task<List<(ClusterMember Voter, RemoteCluster Answer)>> ConfirmAsync(MemberListing listing,
         Func<ClusterMember, bool> isConcerned, CancellationToken cancellation)
     {
@@ -166,7 +169,10 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
     public Task<RemoteCluster?> AskPeerAsync(ClusterMember member, CancellationToken cancellation) =>
         transport.AskAsync(member.PeerUrls, cancellation);
 
-    /// <summary>Returns the version of a member's cluster; null if the member does not tell it.</summary>
+    /// <summary>
+    /// Asks a member for the minor version of its cluster, and returns the member's own version if that of the cluster is not
+    /// decided yet. Returns null if the member reports no usable version.
+    /// </summary>
     public async Task<Version?> AskVersionAsync(ClusterMember member, CancellationToken cancellation)
     {
         if (await transport.GetVersionAsync(member, cancellation).ConfigureAwait(false) is not { } told)
@@ -174,7 +180,7 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
             return null;
         }
 
-        // The cluster version is missing or 3.0 until all members have answered once.
+        // The cluster version is missing, or is the placeholder 3.0, until the leader has learned the versions of all members.
         return EtcdVersion.ParseMinor(told.Cluster) is { Minor: > 0 } decided ? decided : EtcdVersion.ParseMinor(told.Server);
     }
 

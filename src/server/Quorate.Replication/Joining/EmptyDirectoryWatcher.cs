@@ -38,20 +38,20 @@ internal sealed class EmptyDirectoryWatcher
     }
 
     /// <summary>
-    /// Whether the directory may now hold a member's data: it has a log or any new file, or it cannot be inspected. Any thread
-    /// may read it.
+    /// Whether the directory may now hold a member's data: it has a write-ahead log or a new or changed file, a restore into it
+    /// is unfinished, or it cannot be inspected. Any thread may read it.
     /// </summary>
     public bool HasData => List() is not { } entries || entries.Any(each => each.IsLog) || entries.Except(_leftovers).Any();
 
     /// <summary>
-    /// Whether the files that have appeared are a complete data directory, from which the member may start. If they are not, the
-    /// next attempt to start must reuse this instance, which remembers when watching began.
+    /// Whether the last <see cref="IsCompleteOrGoneAsync"/> found a complete data directory, from which the member may start. If
+    /// it did not, the next attempt to start must reuse this instance, which remembers when watching began.
     /// </summary>
     public bool IsComplete { get; private set; }
 
     private string SnapshotDirectory => $"{_dataDirectory}/member/snap";
 
-    /// <summary>Begins to watch a directory on this host; returns null if it has a log.</summary>
+    /// <summary>Begins to watch a directory on this host; returns null if it already has a write-ahead log.</summary>
     public static EmptyDirectoryWatcher? Find(string dataDirectory, string logDirectory) =>
         WriteAheadLog.Exists(LocalFileSystem.Instance, logDirectory) ? null
             : new(LocalFileSystem.Instance, dataDirectory, logDirectory, TimeProvider.System,
@@ -82,7 +82,7 @@ internal sealed class EmptyDirectoryWatcher
     /// <summary>
     /// Returns whether the start may be repeated, because the files that have appeared are either complete or gone again. A
     /// member that votes with half of its log can lose acknowledged writes, and a copy into the directory may have paused or
-    /// failed. So files count as complete only if they were last changed before this start. That is true of a disk that was
+    /// failed. So files count as complete only if they were last changed before watching began. That is true of a disk that was
     /// mounted or a directory that was renamed, and never of a copy in progress.
     /// </summary>
     public async Task<bool> IsCompleteOrGoneAsync(CancellationToken cancellation)
@@ -111,7 +111,10 @@ internal sealed class EmptyDirectoryWatcher
         }
     }
 
-    /// <summary>Returns the files of the log and the database; null if a restore is unfinished, or access is denied.</summary>
+    /// <summary>
+    /// Returns the files of the log and the database; null if a restore into the directory is unfinished, or if the files cannot
+    /// be read, as when access is denied.
+    /// </summary>
     private Entry[]? List()
     {
         UpdateStart();

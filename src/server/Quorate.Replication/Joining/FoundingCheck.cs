@@ -14,14 +14,15 @@ namespace Quorate.Replication.Joining;
 /// <remarks>
 /// The members of one --join list must never found two clusters, because both would accept writes. So every member of the list
 /// must confirm that it is empty and is not founding; silence does not count, since a silent host may have data. The caller must
-/// mark this member as founding before it asks the others. If two members try at once, each has marked itself before it asks, so
-/// at least one sees the other's mark and gives up.
+/// mark this member as founding, by reporting that as its obstacle to anyone who asks, before it asks the others. If two members
+/// try at once, each has marked itself before it asks, so at least one sees the other's mark and gives up.
 /// </remarks>
 internal static class FoundingCheck
 {
     /// <summary>
-    /// Checks that every member at the URLs of --join is empty and reachable. Returns how many will vote. Throws an
-    /// <see cref="EtcdException"/> otherwise, which is transient unless a flag has to change.
+    /// Checks that every member at the URLs of --join is empty and reachable. Returns how many of them lack --join-as-learner,
+    /// and so can become voters. If a check fails, it throws an <see cref="EtcdException"/>, with the code FAILED_PRECONDITION if
+    /// a flag or a data directory must change first, and with UNAVAILABLE if a later attempt may succeed.
     /// </summary>
     /// <param name="size">The number of members at the URLs; 0 for one at each URL.</param>
     public static async Task<int> CheckAsync(WaitingMember own, int size, IJoinNetwork network, IPeerTransport transport,
@@ -56,7 +57,7 @@ internal static class FoundingCheck
         WaitingMember[] members = [.. outcomes.Select(outcome => outcome.Answer!).DistinctBy(member => member.Run)];
         if (Array.Find(members, member => !member.JoinUrls.SequenceEqual(own.JoinUrls)) is { } other)
         {
-            // Two founders with different lists might not ask each other.
+            // Two members with different --join lists might not ask each other, and could then each found a cluster.
             throw Refused($"the first members must have the same --join, but {own.Name} has {string.Join(',', own.JoinUrls)}, "
                 + $"and {other.Name} has {string.Join(',', other.JoinUrls)}");
         }

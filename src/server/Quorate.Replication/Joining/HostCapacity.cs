@@ -15,8 +15,8 @@ namespace Quorate.Replication.Joining;
 internal sealed record HostCapacity(string Obstacle = "", string Doubt = "")
 {
     /// <summary>
-    /// The share of a limit from which the data counts as nearly filling it. Above this share of the quota, a NOSPACE alarm does
-    /// not end by itself.
+    /// The data counts as nearly filling a host's quota or memory limit once it takes this share of it. Above this share of the
+    /// quota, a NOSPACE alarm does not end by itself.
     /// </summary>
     private const double FullShare = 0.9;
 
@@ -52,8 +52,8 @@ internal sealed record HostCapacity(string Obstacle = "", string Doubt = "")
     }
 
     /// <summary>
-    /// Whether the data nearly fills a limit that is lower than those of all voters. One percent is tolerated, because limits
-    /// that are derived from the disk or the memory differ a little even between hosts of the same type.
+    /// Whether the data nearly fills a limit that is lower than those of all voters. The limit must be more than one percent
+    /// lower, because limits that are derived from the disk or the memory differ a little even between hosts of the same type.
     /// </summary>
     private static bool IsTooLow(long limit, long used, long lowestOfVoters) =>
         used >= FullShare * limit && limit < 0.99 * lowestOfVoters;

@@ -1,8 +1,9 @@
 namespace Quorate.Replication.Joining;
 
 /// <summary>
-/// State that lasts as long as the process, even if the member is started several times within it. It is not stored on disk, so
-/// restarting the process ends a drain.
+/// Records this host's uptime, and whether an operator has drained it, which moves its vote to another host. The state outlasts a
+/// member that is discarded and started again within the same process. It is not stored on disk, so restarting the process ends a
+/// drain.
 /// </summary>
 internal sealed class HostDrainState(TimeProvider time)
 {

@@ -30,8 +30,9 @@ internal sealed class HostProbe(JoinSettings settings, HostState own, IJoinNetwo
                 var failed => throw failed.Error!,
             };
 
-        // If another cluster seems to be serving, test that with a linearizable read. The host's own report is not enough: Go
-        // etcd does not report whether it has a leader, and any member needs some seconds to notice that it has lost its leader.
+        // If another cluster seems to be serving, test that with a linearizable read, and count it as leaderless if the read
+        // fails for another reason than this member's --join-* flags. The host's own report is not enough: Go etcd does not
+        // report whether it has a leader, and any member needs some seconds to notice that it has lost its leader.
         return !host.Serves || new ClusterRelation(own, host).IsSameCluster
             || await ListAsync(isLinearizable: true, s_readTimeout).ConfigureAwait(false) is { Error: null or JoinFlagException }
                 ? host : host with { HasLeader = false };

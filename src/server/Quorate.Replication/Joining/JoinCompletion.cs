@@ -41,7 +41,8 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
             return true;
         }
 
-        // This member's own copy of the membership may be outdated until it has caught up and published its name.
+        // This member's copy of the membership may be outdated until the member is ready, so wait for that. But do not wait if it
+        // has moved away from the peer URLs that its peers know, because it may be unable to catch up until they are updated.
         ClusterMember? own = member.Cluster.Members.GetValueOrDefault(member.Id);
         if (!isReady && own is not null && (member.Cluster.Members.Count == 1 || !HasMoved(own)))
         {
@@ -72,8 +73,8 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
             return false;
         }
 
-        // Ask for the promotion only after this member has published its name. The cluster then knows that the id has been used,
-        // so no process that has lost its data can take the id of a voter.
+        // Ask for the promotion only when this member is ready, which implies that it has published its name. The cluster then
+        // knows that the id has been used, so no process that has lost its data can take the id of a voter.
         if (!listed.IsLearner || settings.StaysLearner || !member.IsReady)
         {
             throw CatchingUp();
@@ -134,7 +135,7 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
     {
         if (listed.IsLearner && !member.Cluster.IsAtLeast(7))
         {
-            // Some patches of etcd up to 3.6 take a learner for a voter after an update (spec 04 §8.6).
+            // Some patches of etcd up to 3.6 take a learner for a voter after an update of its peer URLs (spec 04 §8.6).
             throw JoinWaitException.ForOperator("a learner cannot change its peer URL before etcd 3.7",
                 $"the cluster knows it as {listed.Label}",
                 $"run `etcdctl member remove {listed.HexId}`, move {_options.DataDirectory} away, and start it again");
@@ -176,8 +177,9 @@ internal sealed class JoinCompletion(JoinSettings settings, Member member, IJoin
             return settings.GetCertificateError?.Invoke();
         }
 
-        // This member cannot call its own URL, so let a peer test the name. A peer that requires client certificates responds
-        // only if a name in the certificate resolves to the caller's address.
+        // This host resolves the name in its own peer URL to a loopback address, so a call to itself proves nothing. Call the
+        // peers instead: one that requires client certificates responds only if a name in this member's certificate resolves to
+        // the address from which the call came.
         if (settings.NeedsPeerToCheckName)
         {
             RemoteCluster?[] others = await Task.WhenAll(listing.Members.Where(each => each.Id != member.Id)

@@ -1,10 +1,13 @@
 namespace Quorate.Replication.Joining;
 
 /// <summary>The client port of one member.</summary>
-/// <param name="Address">One IP address of the URL's host name; null if the URL has no host name.</param>
+/// <param name="Address">
+/// One IP address of the URL's host name; null if the URL has an IP address or a socket path instead of a name, or if the name
+/// has not been resolved.
+/// </param>
 internal sealed record JoinEndpoint(string Url, string? Address = null)
 {
-    /// <summary>Returns null for a Unix socket.</summary>
+    /// <summary>Parses an http or https URL. Returns null for anything else, such as the URL of a Unix socket.</summary>
     public static Uri? Parse(string url) =>
         Uri.TryCreate(url, UriKind.Absolute, out Uri? uri) && uri.Scheme is "http" or "https" ? uri : null;
 

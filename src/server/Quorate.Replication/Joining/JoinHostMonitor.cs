@@ -35,8 +35,9 @@ internal sealed class JoinHostMonitor(JoinSettings settings, Member member, IJoi
     private bool _wasAlone;
 
     /// <summary>
-    /// The endpoints that did not answer in the last round, and that belong neither to a connected peer nor to a known spare.
-    /// They are polled more often, because they may be cut off and return with the data of another cluster.
+    /// The endpoints of --join that gave no member list in the last <see cref="CheckAsync"/>, for another reason than this
+    /// member's flags, and that belong neither to a connected peer nor to a known spare. They are polled more often, because they
+    /// may be cut off and return with the data of another cluster.
     /// </summary>
     private JoinEndpoint[] _silent = [];
 
@@ -64,7 +65,7 @@ internal sealed class JoinHostMonitor(JoinSettings settings, Member member, IJoi
         }
     }
 
-    /// <param name="only">The endpoints to ask; null for all.</param>
+    /// <param name="only">The endpoints to ask; null for all endpoints of --join except this member's own.</param>
     private async Task<(EndpointResult<HostState>[] Hosts, List<EndpointResult<MemberListing>> Failures)> LookAsync(
         JoinEndpoint[]? only)
     {

@@ -10,7 +10,10 @@ internal sealed class JoinRetryLoop(MemberOptions options, MemberLog log)
     private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_sparePause = TimeSpan.FromSeconds(4);
 
-    /// <summary>Shorter waits are part of every join, and are not logged.</summary>
+    /// <summary>
+    /// A reason to wait is logged only if it occurs again this long after it first did, because short waits are part of every
+    /// join.
+    /// </summary>
     private static readonly TimeSpan s_quietTime = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan s_lastingTime = TimeSpan.FromSeconds(5);
@@ -27,8 +30,8 @@ internal sealed class JoinRetryLoop(MemberOptions options, MemberLog log)
     private string? _spareCause;
 
     /// <summary>
-    /// Called after each attempt. Its argument is the reason for waiting if the same remedy has applied for some seconds, and
-    /// null otherwise.
+    /// Called after each attempt of a step. Its argument is the step's exception if the attempts have been failing with the same
+    /// <see cref="JoinWaitException.Remedy"/> for at least 5 s. It is null before that, without a remedy, and after a success.
     /// </summary>
     public required Action<JoinWaitException?> Stuck { get; init; }
 
@@ -63,7 +66,8 @@ internal sealed class JoinRetryLoop(MemberOptions options, MemberLog log)
                 Stuck(wait.Remedy is not null && _time.GetElapsedTime(_reason.Since) >= s_lastingTime ? wait : null);
             }
 
-            // The pauses differ, so that members that were started together do not keep colliding.
+            // The pause grows with the time since the last successful step. It is random, so that members that were started
+            // together do not keep making their requests at the same moment.
             long pause = Math.Clamp(_time.GetElapsedTime(since).Ticks / 8, s_shortestPause.Ticks, longest.Ticks);
             await _time.PauseAsync(new TimeSpan(options.Random.NextInt64(pause / 2, pause)), cancellation).ConfigureAwait(false);
         }

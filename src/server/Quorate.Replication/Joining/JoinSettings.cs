@@ -5,8 +5,8 @@ namespace Quorate.Replication.Joining;
 internal sealed record JoinSettings(IReadOnlyList<string> Urls)
 {
     /// <summary>
-    /// Whether the host name in this member's peer URL resolves to its address only on other hosts. The member then cannot test
-    /// that URL by calling it, and relies on a peer's check of the name.
+    /// Whether this host resolves the name in its own peer URL to a loopback address, while peers verify the names in client
+    /// certificates. The member cannot test that URL by calling it then, and relies on that verification by a peer instead.
     /// </summary>
     public bool NeedsPeerToCheckName { get; init; }
 
@@ -25,7 +25,10 @@ internal sealed record JoinSettings(IReadOnlyList<string> Urls)
     /// <summary>Whether the member behaves like the version of its cluster, because --compat-version is not set.</summary>
     public bool FollowsClusterVersion { get; init; } = true;
 
-    /// <summary>The flags that require certificates and were explicitly set to false.</summary>
+    /// <summary>
+    /// The names of those <c>SharedSettings.Protections</c> that the operator has explicitly set to false. The member may
+    /// join without them even if the other members have them.
+    /// </summary>
     public IReadOnlyList<string> WaivedProtections { get; init; } = [];
 
     /// <summary>Reads the peer certificate, and returns why it is valid for none of the peer URLs, or null.</summary>
@@ -37,6 +40,9 @@ internal sealed record JoinSettings(IReadOnlyList<string> Urls)
     /// </summary>
     public EmptyDirectoryWatcher? EmptyDirectoryWatcher { get; init; }
 
-    /// <summary>The state that earlier starts of the member in this process have left; null if this is the first.</summary>
+    /// <summary>
+    /// The uptime and drain state that all starts of the member in this process share. If it is null, nothing is carried over
+    /// from earlier starts.
+    /// </summary>
     public HostDrainState? Run { get; init; }
 }

@@ -6,7 +6,7 @@ namespace Quorate.Replication.Joining;
 /// </summary>
 /// <param name="message">What the member waits for, as a constant line of the log.</param>
 /// <param name="cause">The details of what was observed, such as addresses and errors.</param>
-/// <param name="remedy">What an operator can do if it lasts.</param>
+/// <param name="remedy">What an operator can do if the wait lasts; null if there is no advice.</param>
 /// <param name="mayLackQuorum">
 /// Whether the logged remedy also says what to do about a lost quorum. <see cref="Explanation"/> omits that part, because the
 /// status output, which shows it, judges the quorum itself.
@@ -25,7 +25,7 @@ internal sealed class JoinWaitException(string message, string cause, string? re
     public string? Remedy => !mayLackQuorum ? remedy : $"{remedy}, or start the missing members. If most members are gone for "
         + "good, stop the others, and run `etcdutl recover DATA_DIR...` with their data directories";
 
-    /// <summary>The cause and the remedy, for a finding.</summary>
+    /// <summary>The cause and the remedy as one text for the status output, without the advice about a lost quorum.</summary>
     public string Explanation => remedy is null ? cause : $"{cause}. {char.ToUpperInvariant(remedy[0])}{remedy[1..]}";
 
     public static JoinWaitException AsSpare(string cause) => new("waiting as a spare", cause) { IsSpare = true };

@@ -17,7 +17,7 @@ namespace Quorate.Replication.Joining;
 /// <summary>
 /// Starts a member that has --join: from its data if it has any, otherwise as a new learner, or as a founder at an operator's
 /// request. It uses no clock, disk or socket except through its arguments, so the simulator can run it. One instance serves one
-/// run of the process.
+/// start of the member.
 /// </summary>
 internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoinNetwork network, IPeerTransport transport)
 {
@@ -49,14 +49,14 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     public ulong SpentId { get; init; }
 
     /// <summary>
-    /// Called at each step of waiting, with true if the member has --voters and has found its cluster, so that it may have to
-    /// wait as a spare.
+    /// Called before each attempt to join while the member has no data, with true if the member has --voters and has found its
+    /// cluster, so that it may have to wait as a spare.
     /// </summary>
     public Func<bool, Task> StandBy { get; set; } = _ => Task.CompletedTask;
 
     /// <summary>
-    /// Completes when the cluster lists the started member with its current peer URLs and its intended role, or when the member
-    /// has ended.
+    /// Once <see cref="StartAsync"/> has returned, this completes when the cluster lists the member with its current peer URLs
+    /// and its intended role, or when the member has ended.
     /// </summary>
     public Task Settled { get; private set; } = Task.CompletedTask;
 
@@ -135,14 +135,20 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         return stopped.Id;
     }
 
-    /// <summary>Whether a member joined as a spare, and has not yet learned that it was promoted to a voter.</summary>
+    /// <summary>
+    /// Whether a member joined as a spare, and has not finished joining. The file <c>member/spare</c> holds its id until
+    /// <see cref="JoinCompletion"/> sees it in its intended role.
+    /// </summary>
     public static bool IsSpare(Member member) => member.Options.CanBeSpare && SpareDataFiles.In(member.Options).IsOf(member.Id);
 
     /// <summary>Whether a member's failure shows that an earlier member with its id had data which it lacks.</summary>
     internal static bool ShowsSpentId(Exception? failure) =>
         failure is RaftFatalException { LogLacksEntries: true } or BootstrapException { HasRunBefore: true };
 
-    /// <summary>Says whether a cluster may be founded with this member. Any thread may call it.</summary>
+    /// <summary>
+    /// Describes this member to whoever wants to found a cluster with it, including any obstacle to that, such as existing data.
+    /// Any thread may call it.
+    /// </summary>
     public WaitingMember Describe() => new(_options.Name, _run, settings.Urls, settings.StaysLearner,
         _directory is { HasData: true } ? "has data now; restart it unless it starts by itself" : _obstacle ?? FindCallers())
     {
@@ -316,7 +322,10 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         refused?.SetException(FoundingCheck.NotYet($"{_options.Name} {obstacle}"));
     }
 
-    /// <summary>Runs when the data directory is open and no message has been sent. Returns the version to behave like.</summary>
+    /// <summary>
+    /// Checks that a member with changed peer URLs is not a copy of a running one, and returns the etcd version that the member
+    /// must behave like. It runs when the data directory is open, and before the member sends any Raft message.
+    /// </summary>
     private async Task<Version> PrepareRestartAsync(ulong id, ClusterView cluster, HostState[] others,
         CancellationToken cancellation)
     {
@@ -325,8 +334,8 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         Version? joined = _options.Record.Joined.Read() is [string text, ..] ? EtcdVersion.ParseMinor(text) : null;
         Version? stored = cluster.Version is { Minor: >= 4 } decided ? decided : null;
 
-        // Both records of the version are missing if the data directory was lost while the log in --wal-dir survived. Then ask a
-        // running member.
+        // Both the version in the database and the one recorded at joining are missing if the data directory was lost while the
+        // log in --wal-dir survived. Then ask a running member.
         if (cluster.Members.Count <= 1 && (stored ?? joined) is null && others is [var other, ..]
             && other.Members.FirstOrDefault(each => each.PeerUrls.Intersect(other.PeerUrls).Any()) is { } voter
             && await _finder.AskVersionAsync(voter, cancellation).ConfigureAwait(false) is { Minor: >= 4 } told)
@@ -346,8 +355,8 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     }
 
     /// <summary>
-    /// Throws if another running process has this member's id. A data directory that is started at a new address may be a copy,
-    /// and two processes with the same id could vote twice in one term.
+    /// Throws if another running process answers with this member's id. A data directory that is started at a new address may be
+    /// a copy, and two processes with the same id could vote twice in one term.
     /// </summary>
     private async Task CheckNoCloneAsync(ClusterMember own, ulong clusterId, CancellationToken cancellation)
     {

@@ -32,8 +32,8 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     private static readonly Version s_oldest = new(3, 4);
 
     /// <summary>
-    /// If the disk seems too small for the cluster's database, the member waits this long for free space, and then tries to join
-    /// anyway.
+    /// If the disk seems too small for the cluster's database, a member without --voters waits this long for free space, and then
+    /// tries to join anyway.
     /// </summary>
     private static readonly TimeSpan s_doubtTime = TimeSpan.FromMinutes(1);
 
@@ -42,19 +42,27 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     private readonly SpareOfferSender? _candidacy = settings.Voters > 0 ? new(settings, options, network) : null;
 
     /// <summary>
-    /// Whether this process has removed its own former id. Another member with the same name is then no obstacle to joining
-    /// again: the cluster already listed both, so an operator must have agreed to that.
+    /// Whether this process has found a former id at its own peer URLs, and has begun to remove it. Another member with this
+    /// member's name is then no obstacle to joining again: the cluster listed that member beside the former id, so an operator
+    /// must have agreed to the shared name.
     /// </summary>
     private bool _mayShareName;
     private long? _doubtedSince;
 
-    /// <summary>The id of a learner that is listed as not started, but has run at this URL before; 0 for none.</summary>
+    /// <summary>
+    /// A member id whose data this process has discarded; 0 for none. It is never taken again, even if the cluster still lists it
+    /// as not started.
+    /// </summary>
     public ulong SpentId { get; init; }
 
     /// <inheritdoc cref="SpareOfferSender.IdleAsync"/>
     public Task IdleAsync(CancellationToken cancellation) => _candidacy?.IdleAsync(cancellation) ?? Task.CompletedTask;
 
-    /// <summary>Takes one step. Returns the options for the first start if that is the next step; otherwise null.</summary>
+    /// <summary>
+    /// Takes the next step towards an id, such as removing a former id or adding a learner. Returns the options for the first
+    /// start once there is an id to take, and null if another step must follow. Throws a <see cref="JoinWaitException"/> if it
+    /// has to wait.
+    /// </summary>
     /// <param name="answers">The lists of all members that have responded, read without a quorum.</param>
     public async Task<MemberOptions?> StepAsync(ClusterFinder finder, List<MemberListing> answers, CancellationToken cancellation)
     {
@@ -126,7 +134,10 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         return start;
     }
 
-    /// <summary>Throws if this member must not take its next step. Returns the options for a first start.</summary>
+    /// <summary>
+    /// Throws if this member must not yet add, remove or take an id at its peer URLs. Returns the options with which it would
+    /// start.
+    /// </summary>
     private async Task<MemberOptions> CheckAsync(ClusterFinder finder, MemberListing listing, ClusterMember? own,
         CancellationToken cancellation)
     {
@@ -283,7 +294,8 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     /// <summary>
     /// Throws if the cluster has a member that matches this one only in part: it has the same name at other peer URLs, or one of
     /// its peer URLs with another name or further URLs. That may be a mistake in the flags, so only an operator may replace such
-    /// a member.
+    /// a member. The first kind of match is ignored if the cluster also lists <paramref name="own"/>, a member at this one's peer
+    /// URLs, or if <see cref="_mayShareName"/> is set.
     /// </summary>
     private void CheckName(MemberListing listing, ClusterMember? own)
     {

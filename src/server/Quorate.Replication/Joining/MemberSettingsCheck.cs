@@ -5,8 +5,9 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Joining;
 
 /// <summary>
-/// Checks that this member's URLs, certificate and settings would work in its cluster. It runs before a founding, before each
-/// change of the members, and at intervals afterwards. Credentials are checked by the calls themselves.
+/// Checks that this member's URLs, certificate and settings would work in its cluster. It runs while the member waits for a
+/// cluster, before it adds itself or takes an id, and at intervals once it has started. It does not test credentials: the calls
+/// to the cluster fail if those are wrong.
 /// </summary>
 internal sealed class MemberSettingsCheck(JoinSettings settings, MemberOptions options, IJoinNetwork network)
 {
@@ -22,12 +23,16 @@ internal sealed class MemberSettingsCheck(JoinSettings settings, MemberOptions o
                 $"{error.Message} (at {failure.Endpoint})", error.Advice)
             : null;
 
-    /// <summary>Returns the first problem; null if there is none.</summary>
+    /// <summary>
+    /// Returns the first problem with this member's URLs, peer certificate or TLS flags, as an exception that the caller may
+    /// throw or report; null if there is none.
+    /// </summary>
     /// <param name="endpoints">Client ports of the cluster, or of its future members.</param>
     /// <param name="voters">The responses of other voters; empty if there is no cluster yet.</param>
     public JoinWaitException? FindProblem(IEnumerable<JoinEndpoint> endpoints, IReadOnlyList<RemoteCluster> voters)
     {
-        // If all members have loopback URLs, they are on one host or use tunnels.
+        // A cluster on other hosts cannot reach a peer URL on loopback. Tolerate one only if all members have such URLs, because
+        // they are then on one host or use tunnels.
         if (options.PeerUrls.AreOnLoopback() && endpoints.Any(network.IsOnOtherHost)
             && !(voters is [var voter, ..] && voter.Members.All(member => member.PeerUrls.AreOnLoopback())))
         {

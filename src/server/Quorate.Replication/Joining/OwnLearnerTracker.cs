@@ -39,7 +39,10 @@ internal sealed class OwnLearnerTracker(MemberOptions options)
     /// </summary>
     public void Record() => _file.Update([TextOf(options.PeerUrls), .. _file.Read().Skip(1)]);
 
-    /// <summary>Returns the learner that this member has added and not started, also under its earlier peer URLs.</summary>
+    /// <summary>
+    /// Returns the learner that this member has added and not yet started; null if there is none. It is found by the peer URLs
+    /// that are stored in the file <c>member/joining</c>, so this works even if the member was restarted with other URLs.
+    /// </summary>
     public ClusterMember? FindIn(MemberListing listing) => _file.Read() is [string urls, ..]
         ? listing.Members.FirstOrDefault(each => each is { IsLearner: true, IsStarted: false } && TextOf(each.PeerUrls) == urls)
         : null;

@@ -16,7 +16,10 @@ namespace Quorate.Replication.Joining;
 internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions options, IJoinNetwork network,
     IPeerTransport transport)
 {
-    /// <summary>A cold start waits this long for a host that is down, or not yet started.</summary>
+    /// <summary>
+    /// How long the checks before this member serves wait for each host of --join, which may be down or not yet started. The
+    /// first start of a restored cluster of one waits for <see cref="s_timeout"/> instead.
+    /// </summary>
     private static readonly TimeSpan s_briefTimeout = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(3);
@@ -29,10 +32,16 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
 
     private readonly MarkerFile _rival = options.Record.Rival;
 
-    /// <summary>Whether no voter was serving when this member started, so that it might revive an abandoned cluster.</summary>
+    /// <summary>
+    /// Whether the checks of this start have found no other voter of this member's cluster serving, as is always so in a cluster
+    /// of one. Such a start might revive an abandoned cluster. It becomes false if a repeated check finds a serving voter.
+    /// </summary>
     public bool IsColdStart { get; private set; }
 
-    /// <summary>Throws if the member must not start. Returns the hosts behind --join, if it had to ask them.</summary>
+    /// <summary>
+    /// Throws if another cluster forbids this member's start. The hosts of --join are asked only if <see cref="IsColdStart"/> is
+    /// set, or if the member has stopped in favour of another cluster before. Returns their answers, or none if it did not ask.
+    /// </summary>
     public async Task<HostState[]> CheckStartAsync(ulong id, ClusterView view, Lineage? lineage, CancellationToken cancellation)
     {
         HostState own = Describe(view, lineage);
@@ -41,10 +50,10 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
     }
 
     /// <summary>
-    /// After a cold start, checks the other hosts again, and then either lets the member serve clients or ends it. This member's
-    /// peer port already responds when it makes the check. So if two competing clusters start at the same time, the one that
-    /// checks later finds the other. One more check follows after serving has begun. It finds a cluster whose peer port was
-    /// guessed wrongly or answered too slowly.
+    /// After a cold start (see <see cref="IsColdStart"/>), checks the hosts of --join again, and then either lets the member
+    /// serve clients or ends it. This member's peer port already responds when it makes the check. So if two competing clusters
+    /// start at the same time, the one that checks later finds the other. One more check follows after serving has begun. It
+    /// finds a cluster whose peer port was guessed wrongly or answered too slowly.
     /// </summary>
     public async Task AdmitAsync(Member member)
     {
@@ -134,8 +143,9 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
 
     /// <summary>
     /// If this member has once stopped in favour of another cluster, returns an error while the host of that cluster is silent;
-    /// otherwise null. That host may only be rebooting, and starting now would revive the replaced cluster. Any answer ends the
-    /// wait, whether the host has data or is empty.
+    /// otherwise null. That host may only be rebooting, and starting now would revive the replaced cluster. The wait ends when
+    /// the host names its cluster or reports that it is empty, or when its URL is taken out of --join. A cluster of one never
+    /// waits.
     /// </summary>
     private async Task<BootstrapException?> FindSilentRivalAsync(HostState own, EndpointResult<HostState>[] seen,
         CancellationToken cancellation)

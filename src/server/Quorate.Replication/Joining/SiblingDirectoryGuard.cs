@@ -23,8 +23,9 @@ internal sealed class SiblingDirectoryGuard(MemberOptions options)
     private readonly string _own = Path.TrimEndingDirectorySeparator(Path.GetFullPath(options.DataDirectory));
 
     /// <summary>
-    /// Gives one of the <see cref="Fences"/> to each sibling in which a member has run. Call it only once the member belongs to a
-    /// cluster, so that a mistyped directory fences nothing. Failures are logged, since a member must start on a full disk.
+    /// Marks each other directory beside the data directory as not to be started, if a member has run in it (see
+    /// <see cref="Fences"/>). Call it only once the member belongs to a cluster, so that a mistyped directory fences nothing.
+    /// Failures are logged, since a member must start on a full disk.
     /// </summary>
     public void Fence() => _log.TryStore(NotFenced, () =>
     {
@@ -40,8 +41,8 @@ internal sealed class SiblingDirectoryGuard(MemberOptions options)
     });
 
     /// <summary>
-    /// Throws if an empty member has the data of this cluster in a sibling. A rollout with a wrong directory would otherwise
-    /// replace every member, and fence the right directories.
+    /// Throws if this member has no data, but a directory beside its own has unfenced data of the cluster that it is about to
+    /// join. Without this check, a rollout with a wrong directory would replace every member, and fence the right directories.
     /// </summary>
     public void CheckJoin(IEnumerable<Lineage?> cluster)
     {
@@ -54,7 +55,10 @@ internal sealed class SiblingDirectoryGuard(MemberOptions options)
         }
     }
 
-    /// <summary>Names the data that a new, empty cluster would fence, with a remedy. Returns null if there is none.</summary>
+    /// <summary>
+    /// Returns a message that names the directories beside this member's own whose data a new cluster would fence, or that says
+    /// why they cannot be read. Returns null if there is no such data.
+    /// </summary>
     public string? DescribeData()
     {
         try
@@ -80,10 +84,11 @@ internal sealed class SiblingDirectoryGuard(MemberOptions options)
         var record = new MemberMarkerFiles(_files, sibling);
         (string? mark, LineageFile lineage) = (record.LastStart.Read().FirstOrDefault(), record.Lineage);
 
-        // Fence only directories in which a member has run, because a freshly restored one must stay usable. One that ran without
-        // this feature has no mark, so two other signs count: the file that joining writes, and a complete lineage. A forced
-        // recovery has a complete lineage before it has run. So it is fenced only at this directory's first start; if it appears
-        // later, it is newer than this directory. A directory that only Go etcd has used has none of these, and is ignored.
+        // Fence only directories in which a member has run, because a freshly restored one must stay usable. One that ran with
+        // fencing off has no mark of its last start, so two other signs count: the file that joining writes, and a complete
+        // lineage. But a forced recovery writes a complete lineage before the member has run. So a recovered sibling is fenced
+        // only at this member's first start in its own directory; one that appears later has the newer data. A directory that
+        // only Go etcd has used has none of these signs, and is ignored.
         bool hasRun = mark is not null || record.Joined.Exists
             || (lineage.Read() is { IsComplete: true } known && (isFirstStart || known.Origin != LineageOrigin.Recovered));
         if (!hasRun || mark == ownMark || lineage.ReadFence() is not null)

@@ -5,8 +5,9 @@ using Quorate.Storage.Files;
 namespace Quorate.Replication.Joining;
 
 /// <summary>
-/// The data of a spare that has become a learner, and has never voted. If it is removed again, the copy is deleted, so that the
-/// host is a spare once more. The file <c>member/spare</c> has the learner's id, and marks a deletion until that is complete.
+/// The data of a spare that has become a learner, and has never voted. If the cluster removes that learner again, its data is
+/// deleted, so that the host is a spare once more. The file <c>member/spare</c> has the learner's id, and marks a deletion until
+/// that is complete.
 /// </summary>
 internal sealed class SpareDataFiles(IFileSystem files, string dataDirectory, string logDirectory)
 {
@@ -15,8 +16,8 @@ internal sealed class SpareDataFiles(IFileSystem files, string dataDirectory, st
     private readonly MemberMarkerFiles _record = new(files, dataDirectory);
 
     /// <summary>
-    /// The number of voters that the cluster had before this member removed its own former id after a lost disk; 0 if it has not
-    /// done so.
+    /// The number of voters that the cluster had before this member removed its own former id after a lost disk; it is stored
+    /// only if it exceeds --voters. It is 0 if none is stored, and again once the cluster has regained that size.
     /// </summary>
     public int FormerVoters
     {

@@ -9,8 +9,9 @@ using Decision = Quorate.Protocol.Verdicts.SpareOfferResponse.Types.Outcome;
 namespace Quorate.Replication.Joining;
 
 /// <summary>
-/// Offers a member with --voters to its cluster, first without data and then as a learner. The leader decides, because only it
-/// can tell that nothing has changed between a check and a change. The other voters just list the spare.
+/// Offers a member with --voters to its cluster as a spare, which is a candidate for a free voter's seat, first without data and
+/// then as a learner. The leader decides whether to add or promote it, because only the leader can tell that the membership has
+/// not changed between its check and its proposal. The other voters just list the spare.
 /// </summary>
 internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions options, IJoinNetwork network)
 {
@@ -29,20 +30,23 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
     private bool _isPaused;
 
     /// <summary>
-    /// Whether this host can hold the cluster's data, as last checked. The next offer reports it to the leader.
+    /// The obstacle or doubt that the last check of this host has found, such as too little memory, a voter that it cannot reach,
+    /// or a failure given to <see cref="ReportAsync"/>. The next offer reports it to the voters.
     /// </summary>
     public HostCapacity Capacity { get; set; } = new();
 
     /// <summary>
     /// Whether a spare that is not needed may just repeat its last offer, without reading the member list and checking its host
-    /// again. All voters must support such offers, so that none of them promotes an unchecked spare.
+    /// again. The caller sets it only if all voters report that they support such offers, so that none of them promotes an
+    /// unchecked spare.
     /// </summary>
     public bool MayIdle { get; set; }
 
     /// <summary>
-    /// Repeats the last offer if no seat was free for it, with one call to each voter. Throws a <see cref="JoinWaitException"/>
-    /// if there is still none. Otherwise, and at least every 30 s, it returns, and the caller reads the member list and checks
-    /// the host again.
+    /// If the leader had no free seat for the last offer and <see cref="MayIdle"/> was set, repeats that offer with one call to
+    /// each voter. Throws a <see cref="JoinWaitException"/> if there is still no seat, or the leader does not respond. In all
+    /// other cases, and once the last full offer is 30 s old, it returns, and the caller reads the member list and checks the
+    /// host again.
     /// </summary>
     public async Task IdleAsync(CancellationToken cancellation)
     {
@@ -79,13 +83,14 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
         }
         catch (JoinWaitException)
         {
-            // The caller logs the failed check, which says more.
+            // Ignore that the offer did not reach the leader. The caller logs the failed check, which tells the operator more.
         }
     }
 
     /// <summary>
-    /// Stores the number of voters before a member that has lost its disk removes its former id. It offers itself with that
-    /// number afterwards, so that a cluster with more voters than --voters takes it back and does not shrink.
+    /// Stores the number of voters, if it exceeds --voters and any number stored earlier, before this member removes its former
+    /// id after a lost disk. The member offers itself with that number afterwards, so that a cluster with more voters than
+    /// --voters takes it back and does not shrink.
     /// </summary>
     public void KeepSize(MemberListing listing)
     {
@@ -97,10 +102,11 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
 
     /// <summary>
     /// Offers this host to the voters. Returns true if the membership was changed for it. Returns false if the leader does not
-    /// support spares and the cluster lacks a voter, so that the caller joins in the ordinary way. Otherwise it throws a
+    /// support spares and the cluster lacks a voter, so that the caller joins in the ordinary way; that is ruled out if this host
+    /// was drained or a voter reports that automatic changes are paused. In all other cases it throws a
     /// <see cref="JoinWaitException"/>.
     /// </summary>
-    /// <param name="answers">The members that have responded at the URLs of --join.</param>
+    /// <param name="answers">The members that have just answered at a client port, with the endpoints at which they did.</param>
     /// <param name="learner">The id of this member; 0 if it has none.</param>
     public async Task<bool> OfferAsync(ClusterFinder finder, MemberListing listing, List<MemberListing> answers, ulong learner,
         CancellationToken cancellation)
@@ -148,8 +154,8 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
     private static int VotersIn(IReadOnlyList<ClusterMember> members) => members.Count(member => !member.IsLearner);
 
     /// <summary>
-    /// Whether a seat is vacant, judged by the spare itself under a leader that knows no spares. Other spares that are learners
-    /// with a lower id count as voters already, so that two spares do not both take the last seat.
+    /// Whether a seat is vacant, judged by the spare itself under a leader that does not support spares. Other spares that are
+    /// learners with a lower id count as voters already, so that two spares do not both take the last seat.
     /// </summary>
     private static async Task<bool> HasVacancyAsync(ClusterFinder finder, MemberListing listing, SpareOfferRequest offer,
         CancellationToken cancellation)
@@ -158,7 +164,8 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
             .Where(member => member.IsLearner && (offer.LearnerId == 0 || member.Id < offer.LearnerId))
             .Select(member => finder.AskPeerAsync(member, cancellation))).ConfigureAwait(false);
 
-        // One of them may have been promoted since the listing.
+        // One of those learners may have been promoted since the listing was read, so count the voters in their own member lists
+        // too, and take the highest count.
         int voters = ahead.Select(each => each?.Members ?? []).Append(listing.Members).Max(VotersIn);
         return voters + ahead.Count(each => each?.Report is { IsSpare: true }) < offer.Spare.Voters;
     }
@@ -181,13 +188,15 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
     }
 
     /// <summary>
-    /// Sends an offer to all voters, and returns the leader's response. Returns null if none answers as the leader and one does
-    /// not support spares, so that it is probably the leader.
+    /// Sends an offer to all voters, and returns the leader's response. If none answers as the leader, it returns null if some
+    /// voter does not support spares, because that one is probably the leader, and throws a <see cref="JoinWaitException"/> if no
+    /// such voter was found.
     /// </summary>
     private async Task<SpareOfferResponse?> AskVotersAsync(SpareOfferRequest offer, MemberListing listing,
         List<MemberListing> answers, CancellationToken cancellation)
     {
-        // Behind a load balancer, the endpoint at which a member has responded may lead to another one.
+        // Call each voter at the endpoint where it has answered, or else at its own client URLs. Behind a load balancer, that
+        // endpoint may lead to another member, so the leader is recognized by its response and not by its endpoint.
         List<Task<EndpointResult<SpareOfferResponse>>> asked = [.. listing.Members.Where(member => !member.IsLearner)
             .SelectMany(voter => answers.Find(answer => answer.MemberId == voter.Id) is { } answer ? [answer.Endpoint]
                 : voter.ClientUrls.Select(url => new JoinEndpoint(url)))

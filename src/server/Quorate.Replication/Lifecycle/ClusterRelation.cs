@@ -20,7 +20,10 @@ internal readonly record struct ClusterRelation(HostState Own, HostState Other)
         && !((Own.Members, Other.Members) is ([var self], [var twin]) && self.Id == twin.Id
             && !twin.ClientUrls.Intersect(Own.ClientUrls).Any());
 
-    /// <summary>Whether one cluster was made from the other's data, or both from the data of the same cluster.</summary>
+    /// <summary>
+    /// Whether one cluster was made from the other's data, or both from the data of the same cluster. It is null if no descent is
+    /// recorded and the restored cluster lists no ancestors, as after a restore with etcd's tools.
+    /// </summary>
     public bool? SharesAncestry => (Other.IsRebuilt ? Other : Own).Lineage switch
     {
         _ when RecordsDescent || Reversed.RecordsDescent => true,
@@ -33,8 +36,9 @@ internal readonly record struct ClusterRelation(HostState Own, HostState Other)
     public bool SharesHost => Own.Lists(Other) || Other.Lists(Own);
 
     /// <summary>
-    /// Whether one of the clusters is rebuilt and the two are probably related. Shared ancestry proves that. Otherwise two signs
-    /// must be present or unknown, because unrelated clusters may reuse an address or a --join list.
+    /// Whether one of the clusters was restored or recovered, and the two are probably related. Shared ancestry proves that.
+    /// Without that proof, two of <see cref="SharesAncestry"/>, <see cref="SharesJoin"/> and <see cref="SharesHost"/> must be
+    /// true or unknown. One is not enough, because unrelated clusters may reuse an address or a --join list.
     /// </summary>
     public bool IsRelative => (Own.IsRebuilt || Other.IsRebuilt)
         && (SharesAncestry == true || new[] { SharesAncestry, SharesJoin, SharesHost }.Count(sign => sign != false) >= 2);

@@ -5,22 +5,35 @@ namespace Quorate.Replication.Lifecycle;
 
 /// <summary>What the member on one host says about itself and its cluster.</summary>
 /// <param name="ClusterId">The id of the cluster; 0 if the host requires a login before it tells anything.</param>
-/// <param name="PeerUrls">Where the member runs, which need not be where its cluster lists it.</param>
+/// <param name="PeerUrls">
+/// The peer URLs at which the member runs or was asked. They can differ from those that its cluster lists for it.
+/// </param>
 internal sealed record HostState(ulong ClusterId, Lineage? Lineage, IReadOnlyList<ClusterMember> Members,
     IReadOnlyList<string> PeerUrls)
 {
-    /// <summary>A checksum of the member's --join list; null if it reports none, like Go etcd and Quorate before 0.6.0.</summary>
+    /// <summary>
+    /// A checksum of the member's --join list; null if it reports none, like a member without --join, Go etcd, and Quorate before
+    /// 0.6.0.
+    /// </summary>
     public uint? JoinChecksum { get; init; }
 
-    /// <summary>Whether it has served no clients since its start.</summary>
+    /// <summary>
+    /// Whether the member reports that it has not begun to serve clients since its start; false for Go etcd, which does not
+    /// report that. It is also set for a host that requires a login and whose peer port gave no answer.
+    /// </summary>
     public bool IsStarting { get; init; }
 
     public bool HasLeader { get; init; }
 
-    /// <summary>Whether its cluster has removed the member that asked.</summary>
+    /// <summary>
+    /// Whether the host reports that its cluster has removed the member which requested this state, that is, the local member.
+    /// </summary>
     public bool HasRemovedAsker { get; init; }
 
-    /// <summary>The ids of some former members.</summary>
+    /// <summary>
+    /// A sample of the ids that the cluster has removed (see <see cref="ClusterView.LowestRemoved"/>), by which a cluster that
+    /// was restored from its data is recognized. It is empty if the host reports none.
+    /// </summary>
     public IEnumerable<ulong> Removed { get; init; } = [];
 
     /// <summary>The client URLs of the member. They are set only in the state of the local host.</summary>

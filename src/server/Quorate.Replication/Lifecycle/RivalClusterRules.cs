@@ -12,7 +12,8 @@ internal static class RivalClusterRules
     /// </param>
     public static RivalDecision Decide(HostState own, HostState other, bool isColdStart) => new ClusterRelation(own, other) switch
     {
-        // A member that follows a leader learns of its removal from the log, and needs to believe nobody else.
+        // Believe a peer's report of this member's removal only if this member has no leader. With a leader, it learns of its
+        // removal from the log.
         { IsSameCluster: true } => other.HasRemovedAsker && !own.HasLeader ? RivalDecision.Retire : RivalDecision.Run,
         var kin when !isColdStart => Prevails(kin) ? RivalDecision.GiveWay : RivalDecision.Run,
         var kin when BlocksStart(kin) => HasTakenOver(kin) ? RivalDecision.GiveWay : RivalDecision.Refuse,
@@ -27,14 +28,15 @@ internal static class RivalClusterRules
     {
         (HostState own, HostState other) = kin;
 
-        // At the first start after a restore, any other cluster shows that the restore has missed a host, and an operator is
-        // there to see the error. A descendant that does not list this host has replaced this member's cluster.
+        // At the first start of a restored cluster of one, any other cluster shows that the restore has missed a host, and an
+        // operator is there to see the error. A descendant that does not list this host has replaced this member's cluster.
         if (own.IsFreshRestore || (kin.IsDescendant && !other.Lists(own)))
         {
             return true;
         }
 
-        // A cluster of one may be left over from a start without --join, so every cluster competes with it.
+        // A cluster of one may be left over from a start without --join, so every cluster competes with it. A larger one competes
+        // with a cluster that lists this host, or that seems to be its restore, recovery or origin at the same --join.
         bool competes = own.IsAlone || other.Lists(own)
             || (other.IsRebuilt ? kin.SharesJoin != false : kin is { IsRelative: true, SharesJoin: true });
 
@@ -55,18 +57,19 @@ internal static class RivalClusterRules
         && ((kin.SharesJoin ?? kin.SharesHost) || kin is { SharesAncestry: true, SharesHost: true });
 
     /// <summary>
-    /// Whether this member must stop, although it is serving, in favour of the other cluster. That needs proof that both have the
-    /// same origin and the same clients: an unrelated cluster does not share the ancestry, and a staging copy does not share the
-    /// --join list. Both sides compute and compare the same two ranks, so only one of them stops.
+    /// Whether this member must stop in favour of the other cluster, although its own cluster may be serving clients. That needs
+    /// proof that both have the same origin and the same clients: an unrelated cluster does not share the ancestry, and a staging
+    /// copy does not share the --join list. Both sides compute and compare the same two ranks, so only one of them stops.
     /// </summary>
     private static bool Prevails(ClusterRelation kin) => kin is { Other.Serves: true, SharesAncestry: true, SharesJoin: true }
         && RankOfOther(kin).CompareTo(RankOfOther(kin.Reversed)) > 0;
 
     /// <summary>
     /// Ranks the other cluster for <see cref="Prevails"/>; the higher rank keeps running. A forced recovery ranks highest,
-    /// because the operator has declared the old members lost. A restore ranks next, but only once other hosts have joined it;
-    /// until then it may be a rehearsal, and rehearsals rank lowest. Between equal ranks, the lineage's run decides. That choice
-    /// is arbitrary, but stopping the wrong cluster can be undone, whereas writes to two clusters cannot be merged.
+    /// because the operator has declared the old members lost. Next comes a restore of this cluster that other hosts have joined,
+    /// then any other cluster of several members, and then a cluster of one. Possible rehearsals rank lowest: a recovery at other
+    /// peer URLs, and a restore that still has one member. Between equal ranks, the higher <c>Lineage.Run</c> wins. That
+    /// choice is arbitrary, but stopping the wrong cluster can be undone, whereas writes to two clusters cannot be merged.
     /// </summary>
     private static (int Rank, ulong? TieBreak) RankOfOther(ClusterRelation kin) => (kin switch
     {

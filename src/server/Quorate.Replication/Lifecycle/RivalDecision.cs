@@ -1,7 +1,7 @@
 namespace Quorate.Replication.Lifecycle;
 
 /// <summary>
-/// What a member must do because of what runs on one other host. If several hosts lead to different rulings, the one that comes
+/// What a member must do because of what runs on one other host. If several hosts lead to different decisions, the one that comes
 /// last in this enumeration applies.
 /// </summary>
 internal enum RivalDecision
@@ -17,8 +17,8 @@ internal enum RivalDecision
     Refuse,
 
     /// <summary>
-    /// Another cluster has replaced the member's cluster. The member exits with status 1, and records the other host, so that it
-    /// does not revive its cluster while that host is unreachable.
+    /// Another cluster has replaced the member's cluster. The member exits with status 1, and, unless it is the only member,
+    /// records the other host, so that it does not revive its cluster while that host is unreachable.
     /// </summary>
     GiveWay,
 }

@@ -21,15 +21,18 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
     private Message? _refusal;
 
     /// <summary>
-    /// How often the pending change has been proposed, minus the number of refusals that leaders have sent for it. At 0, no copy
-    /// of it can be committed any more, so its caller may be told of the refusal.
+    /// How often the pending change has been proposed, minus the number of refusals that leaders have sent for it. Repetitions
+    /// that <see cref="MaxAttempts"/> has prevented count as proposed. At 0, no copy of it can be committed any more, so its
+    /// caller may be told of the refusal.
     /// </summary>
     private int _attempts;
 
     private ulong _transferTerm;
 
     /// <summary>
-    /// Proposes one configuration change at a time: the core would silently replace a second one by an empty entry (spec 03 §3).
+    /// Ends the pending configuration change if the leader has refused all its copies, and proposes the next one if none is
+    /// pending. Only one is proposed at a time, because the core would silently replace a second one by an empty entry (spec 03
+    /// §3).
     /// </summary>
     public void ProposeNext()
     {
@@ -64,7 +67,8 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
     }
 
     /// <summary>
-    /// Proposes this member's pending change again, because it may have been lost. It is called when an empty entry was applied.
+    /// On a follower, proposes this member's pending change again, because it may have been lost. That stops after
+    /// <see cref="MaxAttempts"/> proposals, or once a leader has sent a refusal. It is called when an empty entry was applied.
     /// Such an entry is either the first of a new leader's term, or it replaces a change that the leader refused: etcd's leaders
     /// refuse while another change is not applied, and Quorate's also if the members have changed since the request. If the
     /// change is no longer allowed, its caller gets the error instead. Should the log end up with two copies, the second fails
@@ -138,8 +142,8 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
     }
 
     /// <summary>
-    /// Lets the callers of applied changes continue. This waits until the core knows the applied index, because only then does it
-    /// accept their next change.
+    /// Lets the callers of applied changes continue. While the loop runs, it calls this only after it has told the core the
+    /// applied index, because only then does the core accept the callers' next change.
     /// </summary>
     public void FinishApplied()
     {
@@ -153,8 +157,8 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
 
     /// <summary>
     /// Transfers leadership before a leader proposes its own removal: a removed leader accepts no proposals, and the others would
-    /// replace it only after an election timeout. Returns true while the removal has to wait. It tries once per term; if no
-    /// member takes over, the removal proceeds.
+    /// replace it only after an election timeout. Returns true if this call has begun a transfer, so that the removal has to
+    /// wait. It tries once per term; if no member takes over, the removal proceeds.
     /// </summary>
     public bool MustTransferFirst(ReadOnlyMemory<byte> data)
     {
@@ -174,8 +178,9 @@ internal sealed class ConfigurationChanges(MemberContext local, RaftNode node, I
     {
         { } holds when node.Role != RaftRole.Leader || !holds() => new(StatusCode.Aborted, "the cluster has changed meanwhile"),
 
-        // The leader has decided on this learner itself, so skip etcd's quorum check. That check admits no learner while one of
-        // three voters is down, although a learner does not change the quorum.
+        // Only changes that the leader has decided on itself have a Holds condition. If such a change adds a learner, skip etcd's
+        // quorum check. That check admits no learner while one of three voters is down, although a learner does not change the
+        // quorum.
         not null when change.Changes is [{ Type: ConfChangeType.AddLearnerNode }] => null,
         _ => owner.CheckChange(node, change),
     };

@@ -7,7 +7,10 @@ namespace Quorate.Replication.Loop;
 /// <summary>Starts an election where waiting for the election timeout serves no purpose. Only the member loop uses it.</summary>
 internal sealed class EarlyElections(MemberContext local, RaftNode node)
 {
-    /// <summary>Whether this is the first start of one of a cluster's initial members, and no leader is known yet.</summary>
+    /// <summary>
+    /// Whether <see cref="CampaignIfFirst"/> may still start the first election of a new cluster. It begins as true at the first
+    /// start of an initial member, and is cleared once this member has campaigned there, or has found that it need not.
+    /// </summary>
     private bool _isNewCluster = !local.IsRestart && !local.Options.JoinsExisting;
 
     /// <summary>

@@ -4,9 +4,10 @@ using Quorate.Replication.Context;
 namespace Quorate.Replication.Loop;
 
 /// <summary>
-/// Holds the proposals of other members while the core would drop them: while leadership is moving, while there is no leader, and
-/// while a configuration change is not applied yet. The core does not report a dropped proposal, so its caller would wait for the
-/// timeout (spec 08 §11). Only the member loop uses this class.
+/// Holds the proposals of other members while the core would drop them: while leadership is moving, while there is no leader,
+/// and, for a configuration change, while an earlier one is not applied yet. It also holds them whenever else
+/// <see cref="LocalProposals.TakesProposals"/> is false. The core does not report a dropped proposal, so its caller would wait
+/// for the timeout (spec 08 §11). Only the member loop uses this class.
 /// </summary>
 internal sealed class ForwardedProposals(MemberContext local, RaftNode node, LocalProposals proposals,
     ConfigurationChanges changes)
@@ -17,7 +18,10 @@ internal sealed class ForwardedProposals(MemberContext local, RaftNode node, Loc
     private readonly Queue<(Message Message, long Since)> _held = new();
     private long _heldBytes;
 
-    /// <summary>Passes a forwarded proposal to the core, holds it, or drops it if too many are held.</summary>
+    /// <summary>
+    /// Passes a forwarded proposal to the core if it can be proposed now. If not, the proposal is held, or dropped if the held
+    /// ones have reached their limit in number or in bytes.
+    /// </summary>
     public void Propose(Message message)
     {
         if (!MustWait(message.Entries))

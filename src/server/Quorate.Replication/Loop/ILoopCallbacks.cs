@@ -7,7 +7,8 @@ namespace Quorate.Replication.Loop;
 internal interface ILoopCallbacks
 {
     /// <summary>
-    /// Whether this member is new: it has neither started with an entry from an elected leader, nor applied one since.
+    /// Whether this member is new: its log had no entry from an elected leader when it started, and it has applied none since.
+    /// Such a member cannot tell by itself whether its id has run before and lost its data.
     /// </summary>
     bool IsNewcomer { get; }
 

@@ -33,8 +33,8 @@ internal sealed class LeadershipTracker(MemberContext local, RaftNode node, ILoo
     private bool _isAlone;
 
     /// <summary>
-    /// The commit index when the configuration last changed. A removed member may have applied and acknowledged entries up to it,
-    /// also those after its removal.
+    /// The commit index when the configuration last changed, or when this member last began to lead. Local reads wait until it is
+    /// applied, because a removed member may have applied and acknowledged entries up to it, even those after its removal.
     /// </summary>
     private ulong _committedAtChange;
 
@@ -86,6 +86,7 @@ internal sealed class LeadershipTracker(MemberContext local, RaftNode node, ILoo
             // Extend all leases by the time for which the previous leader may still confirm renewals. A leader that runs Go etcd
             // confirms them without asking a quorum until it steps down, which takes up to two election timeouts. etcd extends
             // leases by one timeout and relies on the election to take the other, but an early election takes almost no time.
+            // Only Quorate announces that it honours proposal terms, so any other voter may be such a Go leader.
             bool mayFollowGo = node.ConfState.Voters.Any(id => id != node.Id && !local.Transport.HonoursProposalTerms(id));
             leases.Promote((mayFollowGo ? 2 : 1) * local.Options.ElectionTimeout);
             NoteConfiguration();

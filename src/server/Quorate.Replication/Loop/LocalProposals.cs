@@ -30,7 +30,7 @@ internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopCa
     /// <summary>
     /// Whether the core accepts proposals and there is room for them: a leader keeps everything in memory that it has proposed
     /// and not applied. A new member (see <see cref="ILoopCallbacks.IsNewcomer"/>) proposes nothing. So it cannot publish its
-    /// name yet, and a peer that has seen its id published proves that an earlier process has used this id.
+    /// name yet; if a peer has seen a name published under its id, an earlier process must have used that id.
     /// </summary>
     public bool TakesProposals => node.TakesProposals && !owner.IsNewcomer
         && (node.Role != RaftRole.Leader || node.UncommittedSize < (ulong)local.Options.MaxEntryBytes / 2);
@@ -112,9 +112,10 @@ internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopCa
     /// <remarks>
     /// A write must not take effect twice, so a proposal is repeated only if its first copy can never be committed. Terms never
     /// decrease along the log, so every committed entry of an earlier term precedes the entry that was just applied. The applier
-    /// has removed the proposals of those entries from the table. A proposal that is still there, and that was bound to an
-    /// earlier term, is therefore lost for good. An unbound proposal is not repeated, because a former leader may still forward
-    /// it. Neither is one that a snapshot may contain: see <see cref="ForbidRepeats"/>.
+    /// has removed the proposals of those entries from the table of pending proposals. A proposal that is still there, and that
+    /// could be appended only in an earlier term (see <see cref="CanBindToTerm"/>), is therefore lost for good. A proposal
+    /// without that restriction is not repeated, because a former leader may still forward it. Neither is one that a snapshot may
+    /// contain: see <see cref="ForbidRepeats"/>.
     /// </remarks>
     public void RepeatLost(ulong term)
     {

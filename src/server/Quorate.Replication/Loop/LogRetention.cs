@@ -18,7 +18,7 @@ internal sealed class LogRetention(MemberContext local, RaftNode node, SnapshotS
 
     /// <summary>
     /// The larger limit that replaces <see cref="SpareEntryBytes"/> if the leader does not report which entries all members have,
-    /// as etcd does not.
+    /// as etcd does not. An eighth of it applies once the log has not grown for <see cref="s_idleLog"/>.
     /// </summary>
     private const long UncertainEntryBytes = 16 << 20;
 
@@ -28,11 +28,12 @@ internal sealed class LogRetention(MemberContext local, RaftNode node, SnapshotS
     private readonly TimeProvider _time = local.Options.Time;
     private long _lastTick;
 
-    /// <summary>The last index of the log, and the tick at which it was first seen.</summary>
+    /// <summary>The last index of the log, and the timestamp of the tick at which that index was first seen.</summary>
     private (ulong Index, long Since) _logEnd;
 
     /// <summary>
-    /// The last entry that all members had at the last tick, not counting members that need a snapshot; null if it is unknown.
+    /// The index up to which all members were known or assumed to have the log at the last tick (see
+    /// <see cref="FindReplicated"/>); null if it is unknown.
     /// </summary>
     private ulong? _replicated;
 
@@ -82,8 +83,8 @@ internal sealed class LogRetention(MemberContext local, RaftNode node, SnapshotS
             through = _replicated.Value;
         }
 
-        // Removing entries from the front of the list moves all remaining ones. So wait until enough can be removed at once to be
-        // worth that cost.
+        // The log keeps its entries in a list, and removing some from the front moves all remaining ones. So wait until enough
+        // can be removed at once to be worth that cost.
         if (through > log.CompactedIndex + Math.Max(CompactionStep, (log.LastIndex - through) / 8))
         {
             log.Compact(through);
@@ -95,9 +96,11 @@ internal sealed class LogRetention(MemberContext local, RaftNode node, SnapshotS
     }
 
     /// <summary>
-    /// Returns the index up to which all members have the log; null if it is unknown. A follower keeps old entries only in case
-    /// it becomes the leader of a member that lags, and takes this index from the leader's heartbeats. If they do not carry it,
-    /// the follower assumes that nobody lags as long as all members have been connected for a while.
+    /// Returns the index up to which all members have the log, not counting those that need a snapshot anyway; null if it is
+    /// unknown. A leader also gives the index to the core for its heartbeats. A follower keeps old entries only in case it
+    /// becomes the leader of a member that lags, and takes this index from the leader's heartbeats. If they do not carry it, the
+    /// follower assumes that all members have what it has applied, provided that all have been connected for
+    /// <see cref="SnapshotSender.HoldTime"/>.
     /// </summary>
     private ulong? FindReplicated(RaftLog log)
     {

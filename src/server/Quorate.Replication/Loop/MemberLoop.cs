@@ -108,7 +108,7 @@ internal sealed class MemberLoop : Worker
             _reads.Start();
             HandleReady();
 
-            // The call above may have delivered the answer to a ReadIndex request. Start the next request now, or the reads that
+            // HandleReady may have delivered the answer to a ReadIndex request. Start the next request now, or the reads that
             // arrived in the meantime would wait until something else wakes the loop.
             _reads.Start();
             HandleReady();
@@ -209,7 +209,8 @@ internal sealed class MemberLoop : Worker
             return;
         }
 
-        // Missed ticks are not repeated: otherwise every pause of the process would start an election.
+        // Tick only once, however many intervals have passed. If missed ticks were made up for, a long pause of the process would
+        // use up the election timeout at once, and start an election.
         _lastTick = _time.GetTimestamp();
         _node.Tick();
         _reads.Retry(now: false);
@@ -224,8 +225,9 @@ internal sealed class MemberLoop : Worker
     }
 
     /// <summary>
-    /// Publishes the number of committed entries that are not applied, if it has been too high for an election timeout. New
-    /// requests are then refused. The delay is there because any burst of commits causes a backlog for a moment.
+    /// Publishes the number of committed entries that are not applied, if it has exceeded <see cref="MemberState.MaxBacklog"/>
+    /// for an election timeout, and 0 if not. New requests are refused while that lasts. The delay is there because any burst of
+    /// commits causes a backlog for a moment.
     /// </summary>
     private void MeasureBacklog()
     {
@@ -329,7 +331,8 @@ internal sealed class MemberLoop : Worker
 
     private void HandleLeaderEntry(ulong term)
     {
-        // Only the first empty entry of a term marks a new leader. Later ones replace configuration changes that it has refused.
+        // The applier reports every empty entry, but only the first of a term marks a new leader. Later ones stand in for
+        // configuration changes that this leader has refused.
         if (_calls.NoteLeaderEntry(term))
         {
             _reads.Retry(now: true);

@@ -19,7 +19,10 @@ internal sealed class PendingCallExpiry(MemberContext local, RaftNode node, Read
     private ulong _newestLeaderEntry;
     private long _newestLeaderEntrySince;
 
-    /// <summary>Notes that the first entry of a term was applied. Returns false if that term is not a new one.</summary>
+    /// <summary>
+    /// Notes that the first entry of a term was applied. Returns false, and changes nothing, if this term or a later one was
+    /// noted before.
+    /// </summary>
     public bool NoteLeaderEntry(ulong term)
     {
         if (term <= _newestLeaderEntry)
@@ -64,7 +67,7 @@ internal sealed class PendingCallExpiry(MemberContext local, RaftNode node, Read
     /// <summary>Resumes the callers of the calls that have ended.</summary>
     public void Release() => local.Queues.Completions.Release(_finished);
 
-    /// <summary>Ends calls that were cancelled or have exceeded their time limit.</summary>
+    /// <summary>Ends the calls that were cancelled, have exceeded their time limit, or were lost with a leader.</summary>
     public void Expire()
     {
         foreach (PendingProposal proposal in _table.All)
@@ -134,7 +137,9 @@ internal sealed class PendingCallExpiry(MemberContext local, RaftNode node, Read
 
     /// <summary>
     /// Whether the outcome of a proposal will probably stay unknown: it was sent to a former leader, was not applied before the
-    /// first entry of a later leader, and cannot be repeated. The former leader gets a heartbeat interval to forward it.
+    /// first entry of a later leader, and cannot be repeated. A proposal that can be repeated does not match, because
+    /// <see cref="LocalProposals.RepeatLost"/> has already marked it as not proposed. The former leader gets one heartbeat
+    /// interval after that first entry to forward the proposal.
     /// </summary>
     private bool WasLostWithLeader(PendingProposal proposal) =>
         proposal is { Type: EntryType.Normal, WasProposed: true } && proposal.ProposedInTerm < _newestLeaderEntry

@@ -9,8 +9,8 @@ namespace Quorate.Replication.Loop;
 internal sealed class ProposalFlow
 {
     /// <summary>
-    /// The lowest estimate for applying a proposal of the kind <see cref="ProposalKind.OpenEnded"/>. Even if the last one was
-    /// cheap, the next may not be.
+    /// The lowest estimate for applying a proposal of the kind <see cref="ProposalKind.OpenEnded"/>, whose size does not tell how
+    /// much work it causes. Even if the last one was cheap, the next may not be.
     /// </summary>
     private const long MinApplyCost = 8 * 1024;
 
@@ -24,16 +24,21 @@ internal sealed class ProposalFlow
     /// </summary>
     public bool IsQueued { get; set; }
 
-    /// <summary>The cost of all its turns so far. The flow with the least has the next turn.</summary>
+    /// <summary>
+    /// The flow's place in the fair order: the flow with the lowest value has the next turn. Each proposal that enters the window
+    /// adds its cost. A flow that begins to wait is first raised to the value of the flow that was served last.
+    /// </summary>
     public long Used { get; set; }
 
-    /// <summary>The cost of its proposals that have had their turn and are not applied yet.</summary>
+    /// <summary>
+    /// The cost of the flow's proposals that have had their turn, and are neither applied nor given up as lost yet.
+    /// </summary>
     public long UnderWay { get; set; }
 
     /// <summary>
-    /// Returns the expected cost of a proposal. For an open-ended one, that includes an estimate of applying it. Until one has
-    /// been measured, the first counts as cheap, so that it is not delayed, and each further one counts as a whole window of the
-    /// smallest size, so that they cannot flood the log.
+    /// Returns the expected cost of a proposal. For an open-ended one, that includes an estimate of applying it. Until the flow
+    /// has a measurement, the estimate is low if the flow has nothing under way, so that a single proposal is not delayed. Each
+    /// further one counts as a whole window of the smallest size, so that they cannot flood the log.
     /// </summary>
     public long CostOf(PendingProposal proposal)
     {
@@ -45,7 +50,10 @@ internal sealed class ProposalFlow
         return proposal.Cost + (_applyCost ?? (UnderWay == 0 ? MinApplyCost : ProposalWindow.MinSize));
     }
 
-    /// <summary>Records how long an open-ended proposal took to apply. The estimate rises at once, and falls in steps.</summary>
+    /// <summary>
+    /// Records how long an open-ended proposal took to apply. The estimate for the next one rises to that cost at once, but falls
+    /// by at most half each time.
+    /// </summary>
     public void NoteApplyTime(TimeSpan time) =>
         _applyCost = Math.Max(EntryCost.Of(time), Math.Max(MinApplyCost, (_applyCost ?? ProposalWindow.MinSize) / 2));
 

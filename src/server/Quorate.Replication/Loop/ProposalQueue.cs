@@ -30,8 +30,8 @@ internal sealed class ProposalQueue(MemberOptions options, Predicate<PendingProp
     private readonly TimeProvider _time = options.Time;
 
     /// <summary>
-    /// The <see cref="ProposalFlow.Used"/> of the flow that had the last turn. A flow that was idle starts from this value, so
-    /// that it cannot save up turns.
+    /// The <see cref="ProposalFlow.Used"/> that the flow which last left <see cref="_turns"/> had at that moment. A flow that
+    /// begins to wait starts from at least this value, so that it cannot save up turns.
     /// </summary>
     private long _virtualTime;
 
@@ -40,12 +40,16 @@ internal sealed class ProposalQueue(MemberOptions options, Predicate<PendingProp
     private long _lastNumber;
     private bool _wasFull;
 
-    /// <summary>The proposal whose latency is being measured; its number is 0 if there is none.</summary>
+    /// <summary>
+    /// The proposal whose latency is being measured to adjust the window: its sequence number, the timestamp at which it was
+    /// proposed, and the cost of all entries applied since. The number is 0 if none is being measured.
+    /// </summary>
     private (long Number, long Since, long Cost) _round;
 
     /// <summary>
-    /// The newest proposal that is suspected to be lost, and the last index of the log when the suspicion arose. Once the log is
-    /// applied up to that index, the proposals up to this number no longer count against the window.
+    /// The sequence number of the newest proposal that the applier may never report, because its call has ended or it has been
+    /// under way for an election timeout, and the last index of the log when <see cref="Tick"/> last looked for such proposals.
+    /// Once the log is applied up to that index, the proposals up to this number no longer count against the window.
     /// </summary>
     private (long Number, ulong Index) _doubted;
 
@@ -55,8 +59,8 @@ internal sealed class ProposalQueue(MemberOptions options, Predicate<PendingProp
     public bool IsEmpty => !HasWaiting && _express.Count == 0;
 
     /// <summary>
-    /// An additional limit on the window, which the applier lowers while database commits fall behind. It does not apply to
-    /// express turns.
+    /// An additional limit on the cost of the proposals in the window, which the applier lowers while database commits fall
+    /// behind. It does not hold back proposals that bypass the window.
     /// </summary>
     public long Room { get; set; }
 
@@ -124,7 +128,10 @@ internal sealed class ProposalQueue(MemberOptions options, Predicate<PendingProp
         EndThrough(batch.NewestProposal);
     }
 
-    /// <summary>Frees the room of all proposals under way: those that the new leader lacks will never be applied.</summary>
+    /// <summary>
+    /// Frees the room in the window of all proposals that are not applied yet, because those that the new leader lacks will never
+    /// be applied.
+    /// </summary>
     public void LeaderChanged() => EndThrough(_lastNumber);
 
     /// <summary>

@@ -2,9 +2,10 @@ namespace Quorate.Replication.Loop;
 
 /// <summary>
 /// Limits how much work this member may have proposed and not yet applied. The log is a single queue, so all such work delays the
-/// next write of every caller. The limit, called the window, grows while a write takes less than twice as long as it does on an
-/// idle log, and shrinks otherwise. So it stays small with fast disks and nearby peers, and becomes large where latency is high
-/// and throughput needs many writes in flight. All sizes are in the unit of <see cref="Queues.EntryCost"/>.
+/// next write of every caller. The limit, called the window, grows while it is full and a write takes less than about twice as
+/// long as it does on an idle log, and shrinks while a write takes longer. So it stays small with fast disks and nearby peers,
+/// and becomes large where latency is high and throughput needs many writes in flight. All sizes are in the unit of
+/// <see cref="Queues.EntryCost"/>.
 /// </summary>
 /// <param name="maxSize">Returns the size to which the window may grow now.</param>
 internal sealed class ProposalWindow(Func<long> maxSize)
@@ -23,7 +24,8 @@ internal sealed class ProposalWindow(Func<long> maxSize)
     private const long ThrottledCost = 12 * MinSize;
 
     /// <summary>
-    /// After this many slow rounds in a row, the disk is taken to be slow. Fewer may be due to an overloaded processor.
+    /// If this many measured writes in a row take at least <see cref="s_slow"/> with the smallest window, the disk is taken to be
+    /// slow. Fewer may be due to an overloaded processor.
     /// </summary>
     private const int SlowRounds = 8;
 
@@ -33,7 +35,10 @@ internal sealed class ProposalWindow(Func<long> maxSize)
     /// <summary>The latency that is tolerated on top of twice the idle latency, before the window shrinks.</summary>
     private static readonly TimeSpan s_allowance = TimeSpan.FromMilliseconds(4);
 
-    /// <summary>If writes take this long with the smallest windows, the cause is taken to be a disk or the network.</summary>
+    /// <summary>
+    /// If writes keep taking this long although the window has its smallest size, the cause is taken to be a slow disk or
+    /// network, and not this member's own load.
+    /// </summary>
     private static readonly TimeSpan s_slow = TimeSpan.FromMilliseconds(20);
 
     private static readonly TimeSpan s_firstRise = TimeSpan.FromMilliseconds(1);
@@ -42,8 +47,9 @@ internal sealed class ProposalWindow(Func<long> maxSize)
     private TimeSpan _idle;
 
     /// <summary>
-    /// The lowest latency of the last slow rounds with the smallest window. For <see cref="TrustedRounds"/> rounds, it serves as
-    /// the latency of an idle log if it is higher than <see cref="_idle"/>.
+    /// The lowest latency in the current series of slow writes with the smallest window; outside such a series, just the last
+    /// latency. Once a series has <see cref="SlowRounds"/> writes, the value is frozen. For the next <see cref="TrustedRounds"/>
+    /// rounds, it serves as the latency of an idle log if it is higher than <see cref="_idle"/>.
     /// </summary>
     private TimeSpan _throttled;
 

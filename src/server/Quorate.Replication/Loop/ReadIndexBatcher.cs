@@ -10,9 +10,9 @@ using static Quorate.Raft.Verification.Invariant;
 namespace Quorate.Replication.Loop;
 
 /// <summary>
-/// Makes reads linearizable (spec 04 §9.4). All waiting reads share one ReadIndex request to the leader; reads that arrive before
-/// its answer share the next one. Any thread may call <see cref="Add"/>, which only adds to a concurrent queue. Everything else
-/// belongs to the member loop.
+/// Makes reads linearizable (spec 04 §9.4). All waiting reads form a round, which shares one ReadIndex request to the leader;
+/// reads that arrive before its answer form the next round. Any thread may call <see cref="Add"/>, which only adds to a
+/// concurrent queue. Everything else belongs to the member loop.
 /// </summary>
 /// <remarks>
 /// The leader's answer covers the writes that were committed before it received the request, and possibly no later ones. A read
@@ -31,7 +31,10 @@ internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedInd
     private ulong _lastId;
     private long _lastAsked;
 
-    /// <summary>This member's commit index when the current round began. The answer must not be below it.</summary>
+    /// <summary>
+    /// This member's commit index when the current round of reads began. An assertion checks that the index in the leader's
+    /// answer is not below it, since the reads could then miss a committed write.
+    /// </summary>
     private ulong _committedAtStart;
 
     public MemberLog? Log { get; init; }
@@ -86,7 +89,7 @@ internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedInd
     {
         if (state.Context.Length != sizeof(ulong) || !_asked.Contains(BinaryPrimitives.ReadUInt64BigEndian(state.Context.Span)))
         {
-            // The answer belongs to an earlier round.
+            // The answer carries the id of no request of the current round. It may predate these reads, so they cannot use it.
             return;
         }
 

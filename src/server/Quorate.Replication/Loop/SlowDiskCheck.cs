@@ -4,9 +4,9 @@ namespace Quorate.Replication.Loop;
 
 /// <summary>
 /// Reports this member's disk as slow if syncs of the write-ahead log are slow for more than a tenth of the time. Each slow sync
-/// adds its duration to a debt, and time with fast syncs reduces the debt; the report ends when the debt is paid. A slow sync is
-/// ignored if the size of the write, a lack of CPU, the member's start or a defragmentation explains it. The log writer and the
-/// member loop share this class under a lock.
+/// adds its duration to a debt, and time with fast syncs reduces the debt; the report ends when the debt is paid, or a minute
+/// after the last slow sync. A slow sync is ignored if the size of the write, a lack of CPU, the member's start or a
+/// defragmentation explains it. The log writer and the member loop share this class under a lock.
 /// </summary>
 internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragmenting)
 {
@@ -16,8 +16,8 @@ internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragment
     private const int MaxSamples = 10;
 
     /// <summary>
-    /// This many seconds with fast syncs cancel one second of slow ones, so the debt grows only if syncs are slow for more than a
-    /// tenth of the time.
+    /// This many seconds with fast syncs cancel one second of slow ones, so <see cref="_debt"/> grows only if syncs are slow for
+    /// more than a tenth of the time.
     /// </summary>
     private const int FastPerSlow = 9;
 
@@ -27,11 +27,15 @@ internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragment
     private static readonly TimeSpan s_slow = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// The upper limit of the debt. It bounds the time for which a disk is still reported after it has recovered.
+    /// The upper limit of <see cref="_debt"/>, the time in slow syncs that fast ones must make up for. It bounds the time for
+    /// which a disk is still reported after it has recovered.
     /// </summary>
     private static readonly TimeSpan s_maxDebt = TimeSpan.FromSeconds(3);
 
-    /// <summary>How long a finding outlasts the last slow sync if no fast one follows.</summary>
+    /// <summary>
+    /// The disk is reported as slow for at most this long after the last slow sync. That ends the report on an idle member, where
+    /// no fast syncs follow.
+    /// </summary>
     private static readonly TimeSpan s_shownWhileIdle = TimeSpan.FromMinutes(1);
 
     private readonly TimeProvider _time = local.Options.Time;
@@ -64,7 +68,10 @@ internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragment
     private TimeSpan RemainingDebt => _wasLastFast && _slow.Count > 0
         ? _debt - (_time.GetElapsedTime(_lastSlow, _began ?? _time.GetTimestamp()) / FastPerSlow) : _debt;
 
-    /// <summary>Called before each write to the log. The first call after <see cref="End"/> starts the clock.</summary>
+    /// <summary>
+    /// Called before each write to the log. The first call after <see cref="End"/> begins a measurement, which covers all writes
+    /// up to the next sync and the sync itself.
+    /// </summary>
     public void Writing(long bytes, long timestamp)
     {
         lock (_gate)
@@ -137,8 +144,8 @@ internal sealed class SlowDiskCheck(MemberContext local, Func<bool> isDefragment
             _slow.Dequeue();
         }
 
-        // Report the disk once the slow syncs add up to about a second. That takes ten that are barely slow, or three very slow
-        // ones.
+        // Report the disk once the recent slow syncs add up to a second, counting each as their median so that one outlier does
+        // not decide. That takes ten that are barely slow, or three very slow ones.
         TimeSpan median = _slow.Order().ElementAt((_slow.Count - 1) / 2);
         if (_slow.Count >= Few && _slow.Count * median >= MaxSamples * s_slow)
         {

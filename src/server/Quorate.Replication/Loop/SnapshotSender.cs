@@ -8,7 +8,9 @@ namespace Quorate.Replication.Loop;
 /// <summary>Sends snapshots to members that need entries which the log no longer has. Only the member loop uses it.</summary>
 internal sealed class SnapshotSender(MemberContext local, RaftNode node, Applier applier)
 {
-    /// <summary>How long the entries after a snapshot are kept for its receiver.</summary>
+    /// <summary>
+    /// How long after a snapshot was sent the log keeps the entries that follow it, so that the receiver can catch up from there.
+    /// </summary>
     public static readonly TimeSpan HoldTime = TimeSpan.FromSeconds(30);
 
     private const int MaxUnderWay = 16;
@@ -45,7 +47,8 @@ internal sealed class SnapshotSender(MemberContext local, RaftNode node, Applier
 
     /// <summary>
     /// Allows one snapshot at a time to each member, and only after a pause if the last one failed: each attempt sends the whole
-    /// database. A diverged member sends none, because its keys would spread.
+    /// database. The transport must be ready for it too. A member that has stopped serving because its keys differ from those of
+    /// a majority sends none, because its wrong keys would spread.
     /// </summary>
     public bool MaySend(ulong member) => _underWay.Count < MaxUnderWay
         && local.Divergence.Reason is null
@@ -92,7 +95,9 @@ internal sealed class SnapshotSender(MemberContext local, RaftNode node, Applier
         node.ReportSnapshot(member, failed);
     }
 
-    /// <summary>Whether a snapshot is being sent, or was sent so recently that its receiver needs the entries after it.</summary>
+    /// <summary>
+    /// Whether a snapshot is being sent, or was sent so recently that its receiver may still need the entries after it.
+    /// </summary>
     public bool HoldsLog()
     {
         if (_underWay.Count > 0)

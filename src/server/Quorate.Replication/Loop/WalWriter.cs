@@ -40,8 +40,9 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
     private ulong _recorded;
 
     /// <summary>
-    /// Index of the newest snapshot in the log. While this member saves a snapshot of its own, it may receive a newer one from
-    /// the leader. Its own is not recorded then, because the entries after it are missing from the log.
+    /// The index of the newest snapshot that this writer has recorded in the log; 0 before the first. While this member saves a
+    /// snapshot of its own, it may receive a newer one from the leader. Its own is not recorded then, because the entries after
+    /// it are missing from the log.
     /// </summary>
     private ulong _newestSnapshot;
 
@@ -51,12 +52,17 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
     /// <summary>The last term and vote that were written; null before the first.</summary>
     private (ulong Term, ulong Vote)? _lastVote;
 
-    /// <summary>Whether entries, a term or a vote were written since the last sync. It is tracked for an assertion.</summary>
+    /// <summary>
+    /// Whether entries, or a term or vote that differs from <see cref="_lastVote"/>, were written since the last sync. It is
+    /// tracked for an assertion.
+    /// </summary>
     private bool _needsSync;
 
     public required Inbox Inbox { get; init; }
 
-    /// <summary>Called on the writer's thread after each sync, with its duration.</summary>
+    /// <summary>
+    /// Called on the writer's thread after each sync that a batch of appends has required, with the duration of that sync.
+    /// </summary>
     public Action<TimeSpan>? Synced { get; set; }
 
     public required MemberMetrics Metrics { get; init; }
@@ -123,8 +129,8 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
             {
                 if (append.Snapshot is { } snapshot)
                 {
-                    // Write the commit index before the entries that follow the snapshot. Without it, a restart would use an
-                    // older snapshot, and entries would be missing between that one and these.
+                    // Write the hard state, whose commit index covers the snapshot, before the entries that follow the snapshot.
+                    // If a crash left only the entries, a restart would use an older snapshot, and find a gap before them.
                     snapshots.Save(snapshot);
                     Save(snapshot.Metadata);
                     _lastIndex = snapshot.Metadata.Index;
@@ -165,8 +171,8 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
 
         if (_recorded > 0)
         {
-            // Delete received databases only up to this member's own snapshot. Later ones may belong to snapshots that the
-            // applier has not installed yet.
+            // Delete the database files that came with received snapshots only if they are older than the snapshot that this
+            // member has just taken itself. Newer ones may belong to snapshots that the applier has not installed yet.
             snapshots.RemoveDatabasesBefore(_recorded);
         }
 

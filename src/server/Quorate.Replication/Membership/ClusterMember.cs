@@ -5,14 +5,20 @@ using Quorate.Replication.Membership;
 
 namespace Quorate.Server.Membership;
 
-/// <summary>A member, as the cluster stores it (spec 04 §4.3, §8.4). Its name is empty until it has started once.</summary>
+/// <summary>
+/// A member, as the cluster stores it (spec 04 §4.3, §8.4). A member that was added to a running cluster has an empty name until
+/// it has started once.
+/// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ClusterMember(ulong Id, IReadOnlyList<string> PeerUrls, string Name, IReadOnlyList<string> ClientUrls,
     bool IsLearner)
 {
     public bool IsStarted => Name.Length > 0;
 
-    /// <summary>Whether the member has run in its cluster. Initial members have a name before that, but no client URLs.</summary>
+    /// <summary>
+    /// Whether the member has run in its cluster, and so has published its client URLs there. The name would not show that,
+    /// because initial members have one from the beginning.
+    /// </summary>
     internal bool HasPublished => ClientUrls.Count > 0;
 
     /// <summary>The id as in headers, logs and keys: hexadecimal without leading zeros.</summary>

@@ -12,7 +12,7 @@ namespace Quorate.Server.Membership;
 
 /// <summary>
 /// The replicated membership in the database's buckets (spec 05 §5): members, removed ids, the cluster version and a pending
-/// downgrade. Only the applier thread changes it; any thread may read <see cref="View"/>.
+/// downgrade. Once the member runs, only the applier thread changes it; any thread may read <see cref="View"/>.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class ClusterStore
@@ -49,7 +49,10 @@ public sealed class ClusterStore
     /// </summary>
     public IReadOnlySet<ulong> LearnersCalledVoters { get; private set; } = new HashSet<ulong>();
 
-    /// <summary>Raised on the applier thread after each change, with the old and the new view.</summary>
+    /// <summary>
+    /// Raised with the old and the new view after an entry has changed the membership, and after a reload of the database. While
+    /// the member runs, that is on the applier thread. <see cref="Adopt"/> and <see cref="SetReported"/> do not raise it.
+    /// </summary>
     public event Action<ClusterView, ClusterView>? Changed;
 
     /// <summary>
@@ -64,8 +67,8 @@ public sealed class ClusterStore
     }
 
     /// <summary>
-    /// Replaces the membership in the database by that of a snapshot's document. etcd up to 3.5 does not store all of it in the
-    /// database (spec 05 §7).
+    /// Replaces the membership in the database by the one in a snapshot's document, which is the JSON in the snapshot file. That
+    /// is needed because etcd up to 3.5 does not store the whole membership in the database (spec 05 §7).
     /// </summary>
     public void Adopt(V2Membership membership)
     {
@@ -122,7 +125,8 @@ public sealed class ClusterStore
             Adopt(document);
         }
 
-        // Keep the disputed learners that were known before, because a database that comes from a Go member does not record them.
+        // Keep the disputed learners (those that old patch releases of etcd take for voters) that were known before, because a
+        // database that comes from a Go member does not record them.
         HashSet<ulong> disputed = [.. _stored.DisputedLearners.Union(before.DisputedLearners).Except(_stored.Removed)];
         StoreDisputed(disputed);
         _stored = _stored with { DisputedLearners = disputed };
@@ -156,8 +160,8 @@ public sealed class ClusterStore
     }
 
     /// <summary>
-    /// Returns the error for a change that the current membership does not allow, or null. Every member gets the same result
-    /// (spec 04 §8.6). The client that requested the change receives the error.
+    /// Returns the error for a change that the current membership does not allow, or null. All members with the same
+    /// --max-learners get the same result (spec 04 §8.6). The client that requested the change receives the error.
     /// </summary>
     public EtcdException? Validate(ConfChange change, out ClusterMember? member, out bool isPromotion)
     {
@@ -338,8 +342,8 @@ public sealed class ClusterStore
     }
 
     /// <summary>
-    /// Stores the set of disputed learners if it has changed. An empty set is stored by deleting the key, so most databases never
-    /// have it, and stay the same as etcd's.
+    /// Stores a new value of <see cref="ClusterView.DisputedLearners"/> if it has changed. An empty set is stored by deleting the
+    /// key, so most databases never have it, and stay the same as etcd's.
     /// </summary>
     private void StoreDisputed(HashSet<ulong> disputed)
     {

@@ -54,7 +54,8 @@ internal static class ClusterVersionRule
             return false;
         }
 
-        // A cluster that was on 3.4, or has a member that announces 3.5, cannot contain members of 3.7.
+        // Some member did not answer. A decided cluster version, which is above the placeholder 3.0, must be 3.4 here. Neither
+        // such a cluster nor one in which this member announces 3.5 can have members of 3.7, so v2 requests are safe there.
         return current > s_unknown || own == newForm ? true : null;
     }
 }

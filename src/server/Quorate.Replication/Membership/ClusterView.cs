@@ -5,7 +5,10 @@ using Quorate.Replication.Membership;
 namespace Quorate.Server.Membership;
 
 /// <summary>The membership at one point in time. Immutable.</summary>
-/// <param name="Version">The cluster version, such as 3.5; null until it is decided.</param>
+/// <param name="Version">
+/// The cluster version, such as 3.5. It is null at first, and may be the placeholder 3.0 until the leader knows the versions of
+/// all members.
+/// </param>
 /// <param name="DowngradeTarget">The target version of a pending downgrade; null if there is none.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed record ClusterView(
@@ -49,7 +52,10 @@ public sealed record ClusterView(
         return Removed.Contains(id) ? MembershipStatus.Removed : MembershipStatus.Unlisted;
     }
 
-    /// <summary>Whether some members may run 3.4, which applies some entries differently from later versions.</summary>
+    /// <summary>
+    /// Whether the cluster version shows that some members may run etcd 3.4, which applies some entries differently from later
+    /// versions. It is false while the version is missing or is the placeholder 3.0, which says nothing about the members.
+    /// </summary>
     public bool HasMembersOf34 => Version is { Minor: > 0 and < 5 };
 
     public bool IsAtLeast(int minor) => Version is not null && Version >= new Version(3, minor);

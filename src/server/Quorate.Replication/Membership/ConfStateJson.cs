@@ -7,7 +7,9 @@ namespace Quorate.Replication.Membership;
 /// <summary>The raft configuration as etcd stores it in the bucket "meta" (spec 05 §5).</summary>
 internal static class ConfStateJson
 {
-    /// <summary>Returns the voters and the learners; none for no JSON, because etcd 3.4 stores no configuration.</summary>
+    /// <summary>
+    /// Reads the voters and the learners. Empty input gives an empty configuration, because etcd 3.4 stores none.
+    /// </summary>
     public static ConfState Decode(byte[] json)
     {
         if (json.Length == 0)

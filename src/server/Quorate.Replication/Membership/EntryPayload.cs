@@ -23,7 +23,8 @@ internal static class EntryPayload
     private const int MaxDepth = 1000;
 
     /// <summary>
-    /// Reads the request's id and whether it is a v2 request, without parsing the rest. Returns false if the data is neither.
+    /// Reads the request's id and whether it is a v2 request, without parsing the rest. Returns false if the part that it reads
+    /// is not valid protobuf. The id is 0 if the data has none.
     /// </summary>
     public static bool TryReadId(ReadOnlySpan<byte> data, out ulong id, out bool isV2)
     {
@@ -113,7 +114,8 @@ internal static class EntryPayload
     }
 
     /// <summary>
-    /// Parses an entry that changes the members' attributes or the cluster version; returns null for any other.
+    /// Parses an entry that sets a member's attributes, the cluster version or a downgrade, and translates it if it is a v2
+    /// request. Returns null for the requests of clients, and for malformed data.
     /// </summary>
     public static InternalRaftRequest? ReadMembership(ReadOnlyMemory<byte> data)
     {
@@ -128,7 +130,8 @@ internal static class EntryPayload
             return Translate(data);
         }
 
-        // Fields are in ascending order, and the last one is the kind of the request. Only membership requests need parsing.
+        // Fields are in ascending order, and the last one is the kind of the request. Only requests about the membership need
+        // parsing, and their field numbers begin at FirstMembershipField.
         ulong last = 0;
         int position = 0;
         while (position < data.Length && Varint.TryRead(data.Span, ref position, out ulong tag)
@@ -162,7 +165,10 @@ internal static class EntryPayload
         return Request.Parser.ParseFrom(ForeignText.Substitute(message, Request.Descriptor));
     }
 
-    /// <summary>Translates a v2 request into the v3 request with the same effect; returns null if it has no effect.</summary>
+    /// <summary>
+    /// Translates a v2 request that sets a member's attributes or the cluster version into the v3 request with the same effect.
+    /// Returns null for any other v2 request, and if the attributes are malformed.
+    /// </summary>
     public static InternalRaftRequest? Translate(ReadOnlyMemory<byte> data)
     {
         Request request = ParseV2(data);
@@ -210,7 +216,10 @@ internal static class EntryPayload
     public static byte[] EncodeV2Version(ulong id, Version version) =>
         Put(id, VersionPath, $"{version.Major}.{version.Minor}.0");
 
-    /// <summary>Writes all fields except the two optional ones, even if they are zero, as etcd 3.4 and 3.5 do.</summary>
+    /// <summary>
+    /// Encodes a v2 PUT request as etcd 3.4 and 3.5 do: all fields except PrevExist and Refresh are written, even if they are
+    /// zero.
+    /// </summary>
     private static byte[] Put(ulong id, string path, string value) => new Request
     {
         ID = id,

@@ -6,7 +6,8 @@ namespace Quorate.Replication.Membership;
 
 /// <summary>
 /// The identity of one founding, restore or forced recovery of a cluster. etcd's cluster id depends only on flags, so clusters
-/// with different data can share it. Members exchange their lineage beside it, and refuse members of another one.
+/// with different data can share it. Members therefore send their lineage along with the cluster id, and refuse peers that have a
+/// different lineage.
 /// </summary>
 /// <param name="Source">
 /// Identifies the data that the lineage began with. For a restore, it is a hash of the restored state and the options. For a
@@ -31,14 +32,17 @@ internal sealed record Lineage(LineageOrigin Origin, ulong Source, ulong Run)
 
     public static Lineage Founded { get; } = new(LineageOrigin.Founded, 0, 0);
 
-    /// <summary>The lineage of a directory that a tool without lineages has restored.</summary>
+    /// <summary>
+    /// The lineage of a directory that was restored by a tool which writes no lineage, such as etcd's. Its source is unknown.
+    /// </summary>
     public static Lineage RestoredElsewhere { get; } = new(LineageOrigin.Restored, 0, 0);
 
     /// <summary>
     /// Numbers that identify the clusters from which this one descends. First come the lowest member ids in the snapshot that was
     /// last restored. A snapshot does not name its cluster, but that cluster remembers these ids for ever, even after their
-    /// removal. Then comes the <see cref="Run"/> of each lineage that a forced recovery has continued. The list is empty if the
-    /// tools of etcd or of an earlier release were used.
+    /// removal. Then comes the <see cref="Run"/> of each lineage that a forced recovery has continued. A recovery keeps only the
+    /// last <see cref="MaxAncestors"/> numbers. The list is empty for a cluster that was never restored or recovered, and if the
+    /// tools of etcd or of an earlier release did that.
     /// </summary>
     public IReadOnlyList<ulong> Ancestors { get; init; } = [];
 
@@ -50,8 +54,8 @@ internal sealed record Lineage(LineageOrigin Origin, ulong Source, ulong Run)
     public bool IsRebuilt => Origin is LineageOrigin.Restored or LineageOrigin.Recovered;
 
     /// <summary>
-    /// The <see cref="Run"/> of the most recent lineage in this one's history that was not a forced recovery. A lineage shares it
-    /// with all recoveries that descend from it.
+    /// The <see cref="Run"/> of the most recent lineage in this one's history that was not a forced recovery; 0 if it is unknown.
+    /// A lineage shares it with all recoveries that descend from it.
     /// </summary>
     private ulong Root => Origin == LineageOrigin.Recovered ? Source : Run;
 

@@ -38,7 +38,8 @@ internal sealed class LineageFile(IFileSystem files, string memberDirectory)
 
     /// <summary>
     /// Returns the stored fence: the remedy, and the error that says why the member must not start. Returns null if there is no
-    /// fence. The error is null in files of release 0.3.0, which stored only the remedy.
+    /// fence. The error is null in files of release 0.3.0, which stored only the remedy. If the file is damaged but still has
+    /// words of a fence, a general remedy and error are returned.
     /// </summary>
     public (string Advice, string? Error)? ReadFence() => _file.Read() switch
     {

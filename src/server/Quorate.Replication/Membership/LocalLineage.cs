@@ -17,7 +17,8 @@ internal sealed class LocalLineage(LineageFile file)
 
     /// <summary>
     /// Derives the lineage's <see cref="Lineage.Run"/> from an entry that is about to be applied, if it is the first one in which
-    /// a member publishes its name. All members see the same first entry, so they get the same number.
+    /// a member publishes its name. That is certain if, in the membership before the entry, no member has published and none was
+    /// removed. All members see the same first entry, so they get the same number.
     /// </summary>
     public void ObservePublication(ClusterView before, ReadOnlySpan<byte> entry)
     {
@@ -28,7 +29,10 @@ internal sealed class LocalLineage(LineageFile file)
         }
     }
 
-    /// <summary>Stores a lineage if it says more than the present one, and does not contradict it.</summary>
+    /// <summary>
+    /// Stores a lineage in place of the present one, if that is missing or has no <see cref="Lineage.Run"/> yet, and the two do
+    /// not contradict each other.
+    /// </summary>
     public void Learn(Lineage lineage)
     {
         if (!IsComplete && lineage != _current && !Lineage.Differ(_current, lineage))

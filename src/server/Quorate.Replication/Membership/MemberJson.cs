@@ -8,7 +8,7 @@ namespace Quorate.Replication.Membership;
 /// <summary>Parts that the JSON formats of a member share.</summary>
 internal static class MemberJson
 {
-    /// <summary>Go's format: no spaces, and no more escapes than JSON requires.</summary>
+    /// <summary>Writes no spaces, and leaves characters such as <c>+</c> and non-ASCII letters unescaped, as Go does.</summary>
     public static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     public static void WriteStrings(Utf8JsonWriter writer, string name, IReadOnlyList<string> values)

@@ -16,12 +16,15 @@ internal sealed class MemberMarkerFiles(IFileSystem files, string dataDirectory)
     public MarkerFile Divergence => new(files, Directory, "diverged");
 
     /// <summary>
-    /// Exists if this member has stopped in favour of another cluster. It holds the URL and the address of that cluster's host,
-    /// and a description of the cluster.
+    /// Written when this member stops in favour of another cluster, and deleted when a later start is allowed. It holds the URL
+    /// and the address of that cluster's host, and a description of the cluster.
     /// </summary>
     public MarkerFile Rival => new(files, Directory, "other-cluster");
 
-    /// <summary>The cluster version at the first start, and a random mark that tells this directory from earlier ones.</summary>
+    /// <summary>
+    /// Written for a member with --join. It holds the etcd version with which the member joined, and a random mark by which the
+    /// running member notices that its directory was replaced.
+    /// </summary>
     public MarkerFile Joined => new(files, Directory, "joined-version");
 
     public MarkerFile Address => new(files, Directory, "joined-address");

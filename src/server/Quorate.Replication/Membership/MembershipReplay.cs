@@ -22,7 +22,8 @@ internal static class MembershipReplay
         V2Membership? document =
             HasWholeMembership(backend, snapshot) || snapshot.Data.Length == 0 ? null : V2Membership.Parse(snapshot.Data);
 
-        // A database that is ahead of its snapshot may contain a later promotion.
+        // Take the roles of the members from the snapshot only if the membership is as of the snapshot's index. A database that
+        // is ahead of its snapshot may contain a later promotion, which the snapshot's roles would undo.
         bool isAtSnapshot = document is not null || backend.ConsistentIndex <= snapshot.Metadata.Index;
         cluster.Reload(backend, document, isAtSnapshot ? snapshot.Metadata.ConfState : ConfState.Empty);
     }
@@ -103,7 +104,10 @@ internal static class MembershipReplay
         }
     }
 
-    /// <summary>Returns the learners of a configuration and of later entries, except those that become voters.</summary>
+    /// <summary>
+    /// Returns the members that are learners in a snapshot's configuration or are added as learners by the entries after it,
+    /// except those that these entries promote.
+    /// </summary>
     /// <param name="stored">
     /// Raft's configuration in the database. If it still has a member as a learner, any promotion of that member in the entries
     /// was refused.
@@ -121,9 +125,9 @@ internal static class MembershipReplay
         .ToLookup(change => change.Type, change => change.NodeId);
 
     /// <summary>
-    /// Whether the database has the complete membership. It does from 3.6 on, and a stored storage version shows that. The
-    /// exception is a newer database that was restored and then run by 3.5, which leaves the storage version in place. Such a
-    /// database is recognized because no member in it has client URLs.
+    /// Whether the database has the complete membership. It does from etcd 3.6 on, and only those versions write a storage
+    /// version into it. The exception is a newer database that was restored and then run by 3.5, which leaves the storage version
+    /// in place. Such a database is recognized because no member in it has client URLs.
     /// </summary>
     private static bool HasWholeMembership(Backend backend, Snapshot? snapshot) =>
         backend.ReadMeta(MetaKeys.StorageVersion).Length > 0 && (snapshot is not { Data.Length: > 0 } || HasClientUrls(backend));

@@ -10,7 +10,7 @@ namespace Quorate.Replication.Membership;
 /// </summary>
 internal static class QuorumChangeRules
 {
-    /// <param name="isConnected">Whether a voter has been connected for long enough; always true for the local member.</param>
+    /// <param name="isConnected">Returns whether a voter counts as reachable; true for the local member.</param>
     public static EtcdException? CheckAdd(ClusterView view, bool isLearner, Func<ulong, bool> isConnected)
     {
         ClusterMember[] voters = view.Voters;
@@ -20,7 +20,8 @@ internal static class QuorumChangeRules
             return EtcdErrors.NotEnoughStartedMembers;
         }
 
-        // The new member counts as one that is not connected.
+        // The new member is not running yet, so the connected voters alone must be a majority of the enlarged cluster. A single
+        // voter is exempt, because its cluster could never grow otherwise.
         return voters.Length == 1 || voters.Count(member => isConnected(member.Id)) >= Majority.Of(voters.Length + 1)
             ? null
             : EtcdErrors.UnhealthyCluster;
@@ -64,8 +65,8 @@ internal static class QuorumChangeRules
     }
 
     /// <summary>
-    /// Checks that the cluster has a quorum after a promotion. It counts the learner as alive, so the caller must check that
-    /// separately.
+    /// Checks that the cluster has a quorum after a promotion. It counts the learner as one vote of that quorum, so the caller
+    /// must check separately that the learner is alive.
     /// </summary>
     public static EtcdException? CheckPromote(ClusterView view, Func<ulong, bool> isConnected)
     {
@@ -80,7 +81,9 @@ internal static class QuorumChangeRules
     }
 
     /// <summary>Names the voters because of which a change was refused, each with its remedy.</summary>
-    /// <param name="isSettled">Whether a voter has been connected for long enough.</param>
+    /// <param name="isSettled">
+    /// Returns whether a voter has been connected for the few seconds after which its connection counts as stable.
+    /// </param>
     public static string Explain(ClusterView view, Func<ulong, bool> isConnected, Func<ulong, bool> isSettled)
     {
         ClusterMember[] voters = view.Voters;

@@ -26,8 +26,8 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     internal bool HasDiverged { get; init; }
 
     /// <summary>
-    /// How many more bytes the reporting member's disk can take. It is null if the disk is not low on space, and 0 while writes
-    /// wait for space.
+    /// How many more bytes the reporting member's disk can take. It is 0 while writes wait for space, and null if the disk is not
+    /// low on space or the member does not report it, like Go etcd.
     /// </summary>
     internal long? SpareBytes { get; init; }
 
@@ -47,8 +47,8 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     /// <summary>
     /// Whether an empty member must not bootstrap a new cluster, because the reporting member has restored or recovered data that
     /// the new cluster would compete with. There is one exception: the new cluster has a different id, and the empty member's
-    /// host has already run in the restored cluster. An operator is then moving the hosts of that cluster to a new one, one at a
-    /// time.
+    /// host has already run in the restored cluster, which a member with published client URLs at its peer URLs shows. An
+    /// operator is then moving the hosts of that cluster to a new one, one at a time.
     /// </summary>
     internal bool ForbidsBootstrap(ulong clusterId, IReadOnlyList<string> peerUrls) => Lineage is { IsRebuilt: true }
         && (ClusterId == clusterId || !Members.Any(member => member.HasPublished && member.PeerUrls.Intersect(peerUrls).Any()));

@@ -8,7 +8,7 @@ namespace Quorate.Replication.Membership;
 /// new leader must finish the removal, but it must not remove anybody from a cluster that an operator has enlarged on purpose.
 /// The successor's id tells the two cases apart: its low 40 bits are a hash of the predecessor's id and of the ids of all voters
 /// before the promotion. Every member knows the ids, so nothing else has to be stored. After any other change of the voters, the
-/// hash no longer matches, and the succession is void.
+/// hash no longer matches, and the handover is void.
 /// </remarks>
 internal sealed record SeatHandover(ClusterMember Predecessor, ClusterMember Successor)
 {
@@ -25,11 +25,17 @@ internal sealed record SeatHandover(ClusterMember Predecessor, ClusterMember Suc
     public static ulong IdAfter(ClusterView view, ulong predecessor, ulong fresh) =>
         (fresh & ~Mask) | TagOf(DigestOf(view.Members.Values), predecessor);
 
-    /// <summary>Returns the voter whose seat a member was added for, if the other voters are still the same.</summary>
+    /// <summary>
+    /// Returns the voter that a member was added to replace. Returns null if the member's id marks it as nobody's successor, or
+    /// if the voters have changed in another way since it was added.
+    /// </summary>
     public static ClusterMember? PredecessorOf(ClusterView view, ulong successor) =>
         Array.Find(view.Voters, voter => Follows(view.Sorted, successor, voter.Id));
 
-    /// <summary>Returns the succession in which both members vote; null if there is none.</summary>
+    /// <summary>
+    /// Returns an unfinished handover, in which the successor is already a voter and the predecessor is not removed yet; null if
+    /// there is none.
+    /// </summary>
     public static SeatHandover? FindOpen(ClusterView view) => view.Voters
         .Select(voter => PredecessorOf(view, voter.Id) is { } predecessor ? new SeatHandover(predecessor, voter) : null)
         .FirstOrDefault(open => open is not null);

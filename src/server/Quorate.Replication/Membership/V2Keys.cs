@@ -21,7 +21,10 @@ internal static class V2Keys
 
     public static bool AreIn(Snapshot? snapshot, IEnumerable<Entry> log) => AreIn(snapshot) || log.Any(AreWrittenBy);
 
-    /// <summary>Throws a <see cref="FormatException"/> if the document is malformed.</summary>
+    /// <summary>
+    /// Whether the JSON document in a snapshot has keys, users or roles of the v2 API. Its directory "0" holds the membership,
+    /// and does not count. Throws a <see cref="FormatException"/> if the document is malformed.
+    /// </summary>
     public static bool AreIn(Snapshot? snapshot)
     {
         if (snapshot is not { Data.Length: > 0 })
@@ -48,7 +51,10 @@ internal static class V2Keys
     public static bool AreWrittenBy(Entry entry) => RequestOf(entry) is { Method: "PUT" or "POST" } request
         && !IsOfCluster(request);
 
-    /// <summary>Whether an entry is a v2 request that does not publish a member or a version. etcd 3.6 stops at these.</summary>
+    /// <summary>
+    /// Whether an entry is a v2 request other than a PUT under <c>/0/</c>, with which members publish their attributes and the
+    /// cluster version. A member of etcd 3.6 stops when it has to apply such an entry.
+    /// </summary>
     public static bool IsRequestFor(Entry entry) => RequestOf(entry) is { } request && !IsOfCluster(request);
 
     private static bool IsOfCluster(Request request) =>

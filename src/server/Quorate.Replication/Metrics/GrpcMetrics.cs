@@ -36,7 +36,10 @@ public sealed partial class GrpcMetrics
             "client_api_version", "type");
     }
 
-    /// <summary>Returns the metrics of a method, which are listed from then on. Callers should keep the result.</summary>
+    /// <summary>
+    /// Returns the metrics of a method, which are listed from then on. Callers should keep the result, to avoid a lookup for each
+    /// call.
+    /// </summary>
     public MethodMetrics Method(string service, string method, MethodType type) =>
         _methods.GetOrAdd((service, method), _ => New(service, method, type));
 

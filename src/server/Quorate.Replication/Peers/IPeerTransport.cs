@@ -48,7 +48,10 @@ public interface IPeerTransport
     /// <summary>The time since when a peer has been connected; null if it is not connected or not known.</summary>
     DateTimeOffset? ActiveSince(ulong id);
 
-    /// <summary>The time since the last message of a peer; null if none has arrived since this member started.</summary>
+    /// <summary>
+    /// The time since the last message of a peer; null if the id is not that of a peer, or if none has arrived since this member
+    /// started.
+    /// </summary>
     internal TimeSpan? SinceLastContact(ulong id) => null;
 
     /// <summary>
@@ -73,8 +76,8 @@ public interface IPeerTransport
         Task.FromResult<string?>(null);
 
     /// <summary>
-    /// Whether a member can serve a linearizable read now, which proves that it has applied all committed entries. Members make
-    /// such a read to answer /downgrade/enabled (spec 04 §4.7).
+    /// Whether a member can serve a linearizable read now, which proves that it has applied all entries that were committed
+    /// before this call. Members make such a read to answer /downgrade/enabled (spec 04 §4.7).
     /// </summary>
     internal async Task<bool> CanReadAsync(ClusterMember member, CancellationToken cancellation) =>
         await GetDowngradeEnabledAsync(member, cancellation).ConfigureAwait(false) is not null;
