@@ -65,7 +65,7 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
     /// Makes a unary call with the generated messages, for requests that have no method in this class. The client chooses the
     /// member and adds its time limit, token and namespace.
     /// </summary>
-    /// <param name="isRead">The call changes nothing, so the client may repeat it at another member.</param>
+    /// <param name="isRead">The call changes nothing or is idempotent, so the client may repeat it at another member.</param>
     /// <exception cref="EtcdException">The cluster refused the request, or no member can be reached.</exception>
     public virtual Task<T> CallAsync<T>(Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call, bool isRead,
         CancellationToken cancellation = default, TimeSpan? timeout = null) =>

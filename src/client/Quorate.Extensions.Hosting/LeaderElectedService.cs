@@ -169,9 +169,9 @@ internal sealed partial class LeaderElectedService<
             ending.Unregister();
             stopping.SetResult();
 
-            // After a loss of the leadership, this code runs on a dedicated thread, and stays on it so that a busy thread pool
-            // cannot delay the stop. If the leadership was not lost, the code may be on the thread that stops the host, which the
-            // worker must not block, so it yields to the thread pool.
+            // After a loss of the leadership, this code normally runs on a dedicated thread, and stays on it so that a busy
+            // thread pool cannot delay the stop. If the leadership was not lost, the code may be on the thread that stops the
+            // host, which the worker must not block, so it yields to the thread pool.
             await Task.CompletedTask.ConfigureAwait(leadership.IsLost ? default : ConfigureAwaitOptions.ForceYielding);
             await worker.StopAsync(overdue).ConfigureAwait(false);
         }

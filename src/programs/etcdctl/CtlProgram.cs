@@ -64,7 +64,7 @@ internal static class CtlProgram
         .. KeyCommands.All, .. TxnCommand.All, .. WatchCommand.All, .. LeaseCommands.All, .. MemberCommands.All,
         .. EndpointCommands.All, .. MaintenanceCommands.All, .. SnapshotCommand.All, .. AuthCommands.All, .. LockCommands.All,
         .. ClusterCommands.All, .. LimitCommands.All, .. MirrorCommand.All, .. CheckCommands.All, .. OfflineCommands.All,
-        .. SecretCommands.All, ClusterIssueCommand.Command, ConsoleCommand.Command, TopCommand.Command, CallsCommand.Command,
+        .. SecretCommands.All, IssueCredentialsCommand.Command, ConsoleCommand.Command, TopCommand.Command, CallsCommand.Command,
         DuCommand.Command, .. PrefixCommands.All,
         new("completion", "bash|zsh|fish|powershell", "Generates a completion script for a shell",
             "source <(etcdctl completion bash)", _ => { }, context => Print(CompletionScript.For(Table!, context.Arguments))),

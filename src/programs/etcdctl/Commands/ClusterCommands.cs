@@ -180,8 +180,8 @@ internal sealed class ClusterCommands(CtlContext context) : IAsyncDisposable
         }
 
         DateTimeOffset now = DateTimeOffset.UtcNow;
-        Credential root = ClusterIssueCommand.Issue(issuer, new Identity("root", "root"), now,
-            ClusterIssueCommand.DefaultLifetime);
+        Credential root = IssueCredentialsCommand.Issue(issuer, new Identity("root", "root"), now,
+            IssueCredentialsCommand.DefaultLifetime);
         try
         {
             PrivateFile.Create(path, ClientProfile.Export(urls.Length > 0 ? urls : context.Endpoints, issuer, root));

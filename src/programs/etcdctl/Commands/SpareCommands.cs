@@ -57,13 +57,13 @@ internal static class SpareCommands
     {
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         IReadOnlyList<string> roles = await client.ListRolesAsync().ConfigureAwait(false);
-        string? wanted = end is null ? null : SparePauseRole.NameOf(end.Value);
+        string? wanted = end is null ? null : ReplacementPause.RoleFor(end.Value);
         if (wanted is not null && !roles.Contains(wanted))
         {
             await client.AddRoleAsync(wanted).ConfigureAwait(false);
         }
 
-        foreach (string role in roles.Where(each => each != wanted && SparePauseRole.EndOf(each) is not null))
+        foreach (string role in roles.Where(each => each != wanted && ReplacementPause.EndOf(each) is not null))
         {
             await client.DeleteRoleAsync(role).ConfigureAwait(false);
         }

@@ -8,7 +8,7 @@ internal static class Input
 {
     private static readonly Stream s_standard = new BufferedStream(Open());
 
-    /// <summary>The input stream: standard input, except in tests.</summary>
+    /// <summary>The stream that commands read. It is standard input, unless a test has replaced it.</summary>
     public static Stream Source { get; set; } = s_standard;
 
     /// <summary>Whether a person types the input.</summary>

@@ -77,8 +77,9 @@ internal sealed class JsonTokenReader : IDisposable
     }
 
     /// <summary>
-    /// Skips the next line that is not blank, if it is a message that was saved together with the JSON. The line is overwritten
-    /// with spaces, so that later errors still have the right line numbers.
+    /// Skips the next line that is not blank, if it is not JSON but a message of etcdctl, such as a warning or the export's
+    /// summary. Such lines end up in a file that was saved through a terminal. The line is overwritten with spaces, so that later
+    /// errors still have the right line numbers.
     /// </summary>
     /// <param name="isMessage">Gets the line without the white space around it.</param>
     /// <returns>The line; null if it was not skipped.</returns>

@@ -12,7 +12,10 @@ namespace Quorate.Http.Http2;
 /// <param name="share">See <see cref="Http2Server.NextShare"/>.</param>
 internal sealed class ReceiveWindows(OutgoingFrameBuffer writer, StreamTable streams, MemoryBudget budget, long share)
 {
-    /// <summary>The largest initial window of a stream in bytes, except for HAProxy.</summary>
+    /// <summary>
+    /// The largest initial window of a stream in bytes. A client that is recognized as HAProxy gets the larger
+    /// <c>UnpacedStreamWindow</c> instead, to avoid the deadlock that <c>AdaptTo</c> describes.
+    /// </summary>
     public const int StreamWindow = 1 << 20;
 
     /// <summary>

@@ -34,7 +34,7 @@ internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore au
         (alarms.HasNoMemory || heap.Fullness >= 1) && AddsData(request) && !IsLimitThatFits(request.AuthRoleAdd?.Name ?? "");
 
     private static bool IsLimit(string role) =>
-        role.StartsWith(LimitMarker, StringComparison.Ordinal) || SparePauseRole.EndOf(role) is not null;
+        role.StartsWith(LimitMarker, StringComparison.Ordinal) || ReplacementPause.EndOf(role) is not null;
 
     private static bool AddsData(InternalRaftRequest request) => Quota.CostOf(request) > 0
         || request is not { AuthUserAdd: null, AuthUserGrantRole: null, AuthRoleAdd: null, AuthRoleGrantPermission: null };

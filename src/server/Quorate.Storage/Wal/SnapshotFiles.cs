@@ -16,7 +16,7 @@ public sealed class SnapshotFiles(IFileSystem files, string directory)
 {
     /// <summary>
     /// The prefix of the file name of a partly received database that is kept across restarts, so that its transfer can continue.
-    /// Go etcd deletes such a file as a temporary one.
+    /// It begins with "db.tmp" so that Go etcd, if it takes over the directory, deletes the file.
     /// </summary>
     public const string StagedPrefix = "db.tmp.staged-";
 

@@ -280,7 +280,7 @@ public sealed class HandoverTests
         .MaxBy(response => response.Outcome)!;
 
     private void Pause(TimeSpan time) => _cluster.Wait(Leader.ProposeAsync(
-        new InternalRaftRequest { AuthRoleAdd = new() { Name = SparePauseRole.NameOf(_cluster.Time.GetUtcNow() + time) } },
+        new InternalRaftRequest { AuthRoleAdd = new() { Name = ReplacementPause.RoleFor(_cluster.Time.GetUtcNow() + time) } },
         CancellationToken.None).AsTask());
 
     private void AddSpare(string name, Func<MemberOptions, MemberOptions>? adjust = null, int voters = 3)

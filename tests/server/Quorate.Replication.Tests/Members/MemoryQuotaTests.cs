@@ -73,7 +73,7 @@ public sealed class MemoryQuotaTests
     public void The_spares_can_be_paused_during_the_refusal()
     {
         Fill();
-        Apply(new() { AuthRoleAdd = new() { Name = SparePauseRole.NameOf(_cluster.Time.GetUtcNow().AddHours(1)) } });
+        Apply(new() { AuthRoleAdd = new() { Name = ReplacementPause.RoleFor(_cluster.Time.GetUtcNow().AddHours(1)) } });
 
         Assert.InRange(((IMember)_cluster.Leader.Running).Report.PauseMs, 3_590_000, 3_601_000);
     }

@@ -95,7 +95,7 @@ internal sealed record OldFlag
 
         string now = name switch
         {
-            // The configuration file of 3.6 spelled this key differently.
+            // The configuration file of etcd 3.6 has "catch-up" where the flag has "catchup".
             "experimental-snapshot-catch-up-entries" => ServerFlags.Defaults.Member.SnapshotCatchUpEntries.Name,
             "log-output" => ServerFlags.Defaults.Logging.Outputs.Name,
             _ => name.StartsWith(Experimental, StringComparison.Ordinal) ? name[Experimental.Length..] : "",

@@ -7,11 +7,11 @@ namespace Quorate.Protocol.Verdicts;
 /// pause in Unix seconds. This way members that run Go etcd replicate it, only root can change it, and it can be stored even when
 /// the database is full.
 /// </summary>
-internal static class SparePauseRole
+internal static class ReplacementPause
 {
     private const string Marker = "quorate-pause:";
 
-    public static string NameOf(DateTimeOffset end) => $"{Marker}{end.ToUnixTimeSeconds()}";
+    public static string RoleFor(DateTimeOffset end) => $"{Marker}{end.ToUnixTimeSeconds()}";
 
     /// <summary>Returns the end of the pause that a role's name encodes; null for an ordinary role.</summary>
     public static DateTimeOffset? EndOf(string role) => role.StartsWith(Marker, StringComparison.Ordinal)

@@ -7,7 +7,7 @@ using Quorate.Transport.Tls;
 namespace Quorate.Etcdctl.Commands;
 
 /// <summary>The command "cluster issue", which signs credentials with the cluster secret. It calls no member.</summary>
-internal sealed class ClusterIssueCommand(CtlContext context, ClusterSecret secret, string name)
+internal sealed class IssueCredentialsCommand(CtlContext context, ClusterSecret secret, string name)
 {
     private static readonly Flag<string> s_for = Flag.Choice("for", "user", ["user", "json", "proxy", "member"],
         "Who gets the credentials. user: the certificate authenticates the user "
@@ -53,7 +53,7 @@ internal sealed class ClusterIssueCommand(CtlContext context, ClusterSecret secr
             throw CommandException.BadArguments($"cluster issue takes one name of at most {MaxNameLength} characters");
         }
 
-        await new ClusterIssueCommand(context, context.Secret ?? throw CommandException.BadArguments(
+        await new IssueCredentialsCommand(context, context.Secret ?? throw CommandException.BadArguments(
             "cluster issue needs --cluster-secret, whose CA signs the certificate"), name).IssueAsync().ConfigureAwait(false);
         return ExitCodes.Success;
     }
