@@ -16,10 +16,10 @@ public interface IKeyLeases
 
     bool Exists(long lease);
 
-    /// <summary>Returns the id of the lease that a key is attached to; 0 if there is none.</summary>
+    /// <summary>Returns the id of the lease that a key is attached to; 0 if there is none. Any thread may call it.</summary>
     long LeaseOf(byte[] key);
 
-    /// <summary>Returns the id of the lease that a key is attached to; 0 if there is none. Any thread may call it.</summary>
+    /// <inheritdoc cref="LeaseOf(byte[])"/>
     long LeaseOf(ReadOnlySpan<byte> key) => LeaseOf(key.ToArray());
 
     /// <summary>Attaches a key to a lease instead of its previous one. A lease id of 0 only detaches the key.</summary>

@@ -87,7 +87,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchRoute rout
     /// </summary>
     public bool IsWaiting { get; set; }
 
-    /// <summary>Opens a real stream with the headers of this watch.</summary>
+    /// <summary>Opens a gRPC stream to a member with the headers of this watch. Other watches may then share it.</summary>
     public Func<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> Open { get; private set; } = null!;
 
     public SharedWatchStream? Stream => _watch?.Stream;

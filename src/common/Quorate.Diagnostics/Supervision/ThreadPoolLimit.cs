@@ -75,8 +75,8 @@ internal static class ThreadPoolLimit
         SetLimits(workers + Spare, workers + Spare);
         SpinWait.SpinUntil(() => ThreadPool.ThreadCount >= workers + Spare, s_moment);
 
-        // Lower the limits again, so that the new workers sleep until the pool wants them. Otherwise a process that is merely
-        // busy would occupy them at once, and grow again in every round.
+        // Lower the limits again. Run then raises only the maximum, so the new workers stay idle until the pool itself decides to
+        // use them. With a high minimum, any busy process would occupy them at once, and each check in Run would add more.
         LimitTo(workers);
     }
 
