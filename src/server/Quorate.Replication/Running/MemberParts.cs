@@ -70,7 +70,7 @@ internal sealed class MemberParts
         // A part cannot be given another part that is created after it, so such connections are made here, through callbacks.
         local.Lifetime.Close = CloseAsync;
         local.Disk.Filled += NoSpaceAlarm.CheckDisk;
-        TickTasks.Ticked += new HandoverCompletion(local, seats).Tick;
+        TickTasks.Ticked += new HandoverCompletion(local, seats, DrainHandler).Tick;
         stores.Cluster.Changed += Peers.Update;
         stores.Backend.Damaged += error => local.Lifetime.Fail("database", error);
         foreach (Worker worker in Workers.All)

@@ -67,11 +67,8 @@ internal sealed class DrainHandler(MemberContext local, SeatChangeProposer chang
         return response;
     }
 
-    private ClusterMember? MemberNamed(string name) => local.Cluster.Sorted.Where(member => member.Name == name)
-        .Concat(local.Spares.WithLearners.Where(spare => spare.Name == name).Select(local.Spares.MemberOf))
-        .OfType<ClusterMember>().MinBy(member => member.IsLearner);
-
-    private void RememberSeat(string name)
+    /// <summary>Remembers a voter that is about to be removed, so that its drain can wait until it has shut down.</summary>
+    public void RememberSeat(string name)
     {
         TimeProvider time = local.Options.Time;
         foreach (var old in _leaving.Where(each => time.GetElapsedTime(each.Value.At) > SpareList.Lifetime))
@@ -84,6 +81,10 @@ internal sealed class DrainHandler(MemberContext local, SeatChangeProposer chang
             _leaving[name] = (member, time.GetTimestamp());
         }
     }
+
+    private ClusterMember? MemberNamed(string name) => local.Cluster.Sorted.Where(member => member.Name == name)
+        .Concat(local.Spares.WithLearners.Where(spare => spare.Name == name).Select(local.Spares.MemberOf))
+        .OfType<ClusterMember>().MinBy(member => member.IsLearner);
 
     private async Task<(Outcome, string)> DecideAsync(string name)
     {

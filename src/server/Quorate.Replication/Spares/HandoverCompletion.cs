@@ -9,7 +9,7 @@ namespace Quorate.Replication.Spares;
 /// Ends a <see cref="SeatHandover"/> in which both members vote, by removing the predecessor, or the successor if that has
 /// failed. The leader does this by itself, so that a crash of the spare or of "member drain" cannot leave an extra voter behind.
 /// </summary>
-internal sealed class HandoverCompletion(MemberContext local, SeatChangeProposer changes)
+internal sealed class HandoverCompletion(MemberContext local, SeatChangeProposer changes, DrainHandler drains)
 {
     /// <summary>
     /// A successor that is still connected, but not ready to serve after this time, is removed. An unfinished handover would
@@ -94,6 +94,8 @@ internal sealed class HandoverCompletion(MemberContext local, SeatChangeProposer
             return;
         }
 
+        // A successor that leads may not have been asked about the drain yet, because it has only just become a voter.
+        drains.RememberSeat(predecessor.Name);
         await changes.RemoveAsync(view, predecessor, $"{successor.Name} has taken its seat",
             () => IsUp(successor.Id) && CanGo(predecessor)).ConfigureAwait(false);
     }

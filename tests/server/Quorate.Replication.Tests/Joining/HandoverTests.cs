@@ -68,6 +68,20 @@ public sealed class HandoverTests
     }
 
     [Fact]
+    public void A_new_leader_waits_for_the_drained_host_to_shut_down_although_it_was_not_asked_before_the_removal()
+    {
+        AddSpare("d");
+        _cluster.Wait(Leader.DrainAsync(new DrainRequest { Name = "a" }));
+        _cluster.Until(() => _cluster[1].Running.Cluster.Sorted.All(member => member.Name != "a"));
+        _cluster.RunFor(s_step);
+        var request = new DrainRequest { Name = "a", WasKnown = true };
+        Assert.Equal("it closes the connections of its clients", _cluster.Wait(Leader.DrainAsync(request)).Reason);
+
+        _cluster[0].Forget();
+        Assert.Equal(Outcome.Done, _cluster.Wait(Leader.DrainAsync(request)).Outcome);
+    }
+
+    [Fact]
     public void A_voter_that_an_operator_adds_or_removes_is_no_handover()
     {
         _joining.Join(_cluster.AddMachine("d"));
