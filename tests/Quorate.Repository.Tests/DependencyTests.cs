@@ -9,10 +9,10 @@ public sealed partial class DependencyTests
     private static readonly (string File, int Uses, string Test)[] s_privateMembers =
     [
         ("CertificateContexts.cs", 1, "A_certificate_off_the_local_path_is_sent"),
-        ("CustomRegionClient.cs", 1, "Requests_are_signed_for_the_region_as_it_was_spelled"),
+        ("CustomRegionS3Client.cs", 1, "Requests_are_signed_for_the_region_as_it_was_spelled"),
         ("Ed25519Certificate.cs", 9, "An_Ed25519_key_signs_a_handshake"),
         ("OpenSslConnection.cs", 1, "A_client_needs_a_valid_unrevoked_certificate_from_the_trusted_CA"),
-        ("StreamWindows.cs", 2, "A_wide_window_may_exceed_the_limit_of_growth"),
+        ("UpstreamWindowSizes.cs", 2, "A_wide_window_may_exceed_the_limit_of_growth"),
     ];
 
     [Fact]
@@ -25,7 +25,7 @@ public sealed partial class DependencyTests
         Assert.All(s_privateMembers, each => Assert.Contains($" {each.Test}(", tests));
     }
 
-    /// <summary>Decide by a type or a code instead. To improve a message, add a method to LibraryErrorText.</summary>
+    /// <summary>Decide by a type or a code instead. To improve a message, add a method to LibraryErrorRewriter.</summary>
     [Fact]
     public void Messages_of_exceptions_are_searched_only_for_the_errors_of_etcd() => Assert.Empty(
         Checkout.Sources.SelectMany(file => ProseMatch().Matches(file.Text).Select(match => $"{file.Path}: {match.Value}")));

@@ -67,7 +67,7 @@ public class EtcdCache : IAsyncDisposable
     /// The latest view that the cache has. While <see cref="IsCurrent"/> is true, it is at most slightly behind the cluster.
     /// Otherwise it can be of any age.
     /// </summary>
-    public virtual CacheView Current => _current ?? throw MockErrors.NotOverridden(this);
+    public virtual CacheView Current => _current ?? throw NotMockedErrors.NotOverridden(this);
 
     /// <summary>
     /// Whether the cache follows the cluster. It is false from the moment at which the client notices an outage or a refusal
@@ -76,7 +76,7 @@ public class EtcdCache : IAsyncDisposable
     public virtual bool IsCurrent =>
         !Client.Connection.Endpoints.IsDisposed && Volatile.Read(ref _interruptedAt) == Never && !_following.IsCompleted;
 
-    private EtcdClient Client => field ?? throw MockErrors.NotOverridden(this);
+    private EtcdClient Client => field ?? throw NotMockedErrors.NotOverridden(this);
 
     /// <summary>Waits until the cache has reached a revision. After a write, pass its revision to see the write.</summary>
     /// <exception cref="EtcdException">

@@ -104,7 +104,7 @@ public partial class EtcdClient
             Purpose = follows ? WatchPurpose.Lock : WatchPurpose.Events,
             Group = !follows && options.StartRevision > 0 ? WatchSubscription.CatchingUp : null,
             StartLimit = follows ? null : StartLimit,
-            Continuity = follows ? null : new WatchContinuity(this, range),
+            Continuity = follows ? null : new WatchResumeCheck(this, range),
             EndsAfterInterruption = follows,
         };
         while (true)

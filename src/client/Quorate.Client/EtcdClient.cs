@@ -14,12 +14,12 @@ namespace Quorate.Client;
 public partial class EtcdClient : IAsyncDisposable, IDisposable
 {
     private readonly KeyNamespace? _namespace;
-    private readonly LeasingConnection? _connection;
+    private readonly ConnectionWithLeases? _connection;
     private readonly WatchStreamPool? _watches;
 
     public EtcdClient(EtcdClientOptions options)
     {
-        _connection = new LeasingConnection(options);
+        _connection = new ConnectionWithLeases(options);
         _watches = new WatchStreamPool(_connection);
     }
 
@@ -43,9 +43,9 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
     /// <summary>The options of the client, with the defaults filled in.</summary>
     public virtual EtcdClientOptions Options => Connection.Options;
 
-    internal LeasingConnection Connection => _connection ?? throw MockErrors.NotOverridden(this);
+    internal ConnectionWithLeases Connection => _connection ?? throw NotMockedErrors.NotOverridden(this);
 
-    internal WatchStreamPool Watches => _watches ?? throw MockErrors.NotOverridden(this);
+    internal WatchStreamPool Watches => _watches ?? throw NotMockedErrors.NotOverridden(this);
 
     /// <summary>
     /// Creates a client for the keys with a prefix. It adds the prefix to the keys, locks and elections in its requests, and

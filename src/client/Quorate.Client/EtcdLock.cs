@@ -39,7 +39,7 @@ public class EtcdLock : IAsyncDisposable
     /// </summary>
     public virtual bool IsLost => Entry.IsLost;
 
-    private LockQueueEntry Entry => _entry ?? throw MockErrors.NotOverridden(this);
+    private LockQueueEntry Entry => _entry ?? throw NotMockedErrors.NotOverridden(this);
 
     /// <summary>Releases the lock. If no member can be reached, the release is repeated in the background.</summary>
     public virtual ValueTask DisposeAsync() => _entry is null ? default : new(_entry.LeaveAsync());

@@ -41,9 +41,9 @@ public class EtcdRegistration : IAsyncDisposable
     /// <summary>The key.</summary>
     public virtual EtcdBytes Key { get; }
 
-    private EtcdClient Client => field ?? throw MockErrors.NotOverridden(this);
+    private EtcdClient Client => field ?? throw NotMockedErrors.NotOverridden(this);
 
-    private LeasedKey Leased { get => field ?? throw MockErrors.NotOverridden(this); set; }
+    private LeasedKey Leased { get => field ?? throw NotMockedErrors.NotOverridden(this); set; }
 
     /// <summary>Changes the value.</summary>
     /// <exception cref="EtcdException">

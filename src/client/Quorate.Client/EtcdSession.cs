@@ -12,12 +12,13 @@ public class EtcdSession : IAsyncDisposable
 {
     private int _isClosed;
 
-    internal EtcdSession(EtcdClient client, KeptLease lease) => (Client, Lease, UnusedLockKeys) = (client, lease, new(this));
+    internal EtcdSession(EtcdClient client, KeptLease lease) => (Client, Lease, UnusedLockKeyCleaner) =
+        (client, lease, new(this));
 
     /// <summary>Creates an instance for mocking.</summary>
-    protected EtcdSession() => (_isClosed, UnusedLockKeys) = (1, new(this));
+    protected EtcdSession() => (_isClosed, UnusedLockKeyCleaner) = (1, new(this));
 
-    public virtual EtcdClient Client => field ?? throw MockErrors.NotOverridden(this);
+    public virtual EtcdClient Client => field ?? throw NotMockedErrors.NotOverridden(this);
 
     public virtual long LeaseId => Lease.Id;
 
@@ -34,9 +35,9 @@ public class EtcdSession : IAsyncDisposable
     /// </summary>
     public virtual bool IsLost => Lease.End.IsLoss;
 
-    internal KeptLease Lease => field ?? throw MockErrors.NotOverridden(this);
+    internal KeptLease Lease => field ?? throw NotMockedErrors.NotOverridden(this);
 
-    internal UnusedLockKeys UnusedLockKeys { get; }
+    internal UnusedLockKeyCleaner UnusedLockKeyCleaner { get; }
 
     /// <summary>The lease comes from another session, so it may already have keys.</summary>
     internal bool IsResumed { get; init; }

@@ -25,7 +25,7 @@ public class EtcdWatch : IAsyncEnumerable<WatchBatch>, IAsyncDisposable
         {
             Purpose = WatchPurpose.Events,
             Group = present is null && options.StartRevision > 0 ? WatchSubscription.CatchingUp : null,
-            Continuity = new WatchContinuity(client, range),
+            Continuity = new WatchResumeCheck(client, range),
             StartLimit = client.StartLimit,
             ReportsCreation = true,
         };
@@ -42,7 +42,7 @@ public class EtcdWatch : IAsyncEnumerable<WatchBatch>, IAsyncDisposable
 
     internal bool WasInterrupted => Reader.WasInterrupted;
 
-    private WatchReader Reader => _reader ?? throw MockErrors.NotOverridden(this);
+    private WatchReader Reader => _reader ?? throw NotMockedErrors.NotOverridden(this);
 
     /// <exception cref="InvalidOperationException">The watch has already been read.</exception>
     public virtual async IAsyncEnumerator<WatchBatch> GetAsyncEnumerator(CancellationToken cancellationToken = default)

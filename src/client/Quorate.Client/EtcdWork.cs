@@ -37,7 +37,7 @@ public class EtcdWork
     {
     }
 
-    private EtcdClient Client => field ?? throw MockErrors.NotOverridden(this);
+    private EtcdClient Client => field ?? throw NotMockedErrors.NotOverridden(this);
 
     private Dictionary<EtcdBytes, EtcdPair?> Known { get; } = [];
 

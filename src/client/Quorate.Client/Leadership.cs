@@ -37,7 +37,7 @@ public class Leadership : IAsyncDisposable
     /// </summary>
     public virtual bool IsLost => Entry.IsLost;
 
-    private LockQueueEntry Entry => _entry ?? throw MockErrors.NotOverridden(this);
+    private LockQueueEntry Entry => _entry ?? throw NotMockedErrors.NotOverridden(this);
 
     /// <summary>Changes the value that other clients read to find out who leads.</summary>
     /// <exception cref="EtcdException">This process is no longer the leader. The message is "election: not leader".</exception>

@@ -172,11 +172,11 @@ internal sealed class LockQueueEntry
         {
             if (await TryDeleteAsync(_key).ConfigureAwait(false))
             {
-                _session.UnusedLockKeys.Release(Key, Math.Max(_lastCreated, _key.CreateRevision), _interruptions);
+                _session.UnusedLockKeyCleaner.Release(Key, Math.Max(_lastCreated, _key.CreateRevision), _interruptions);
             }
             else
             {
-                _session.UnusedLockKeys.Retire(Key);
+                _session.UnusedLockKeyCleaner.Retire(Key);
             }
         }
 
@@ -279,7 +279,7 @@ internal sealed class LockQueueEntry
         var count = new RangeRequest { Key = _queue.Range.Key, RangeEnd = _queue.Range.End, CountOnly = true };
         while (true)
         {
-            (Key, _lastCreated) = _session.UnusedLockKeys.Take(usualKey);
+            (Key, _lastCreated) = _session.UnusedLockKeyCleaner.Take(usualKey);
             _key = new LeasedKey(_session, Key);
             TxnResponse put = (await _key.PutAsync(value, _ => true, count, _end.Token).ConfigureAwait(false))!;
             if (_key.CreateRevision > _lastCreated || _key.CreateRevision == put.Header.Revision)
@@ -290,7 +290,7 @@ internal sealed class LockQueueEntry
             // This put did not create the key, and the key is no newer than at its last release, so a restore has brought back
             // the key of an earlier entry. Its revision is too old to be a fencing token, so give up this key's name, and put a
             // new key under another one.
-            _session.UnusedLockKeys.Retire(Key);
+            _session.UnusedLockKeyCleaner.Retire(Key);
         }
     }
 
@@ -307,7 +307,7 @@ internal sealed class LockQueueEntry
 
         IReadOnlyList<EtcdPair> pairs = await Client.GetPrefixAsync(Key, cancellation).ConfigureAwait(false);
         return pairs.Where(pair => pair.Lease == _session.LeaseId && _queue.IsEntry(pair)
-            && !_session.UnusedLockKeys.IsRetired(pair.Key)).MinBy(pair => pair.CreateRevision)?.KeyText;
+            && !_session.UnusedLockKeyCleaner.IsRetired(pair.Key)).MinBy(pair => pair.CreateRevision)?.KeyText;
     }
 
     /// <summary>

@@ -34,7 +34,7 @@ internal sealed class WatchReader : IDisposable
     private readonly SemaphoreSlim _writing = new(1, 1);
     private AsyncDuplexStreamingCall<WatchRequest, WatchResponse>? _stream;
     private WatchSubscription? _subscription;
-    private WatchRoute? _route;
+    private WatchEndpointAndToken? _route;
     private long _next;
     private int _failures;
     private int _refusals;
@@ -89,7 +89,7 @@ internal sealed class WatchReader : IDisposable
     public bool RunsWithoutLeader { get; init; }
 
     /// <summary>Compares the cluster with what the watch has seen when it resumes; null to resume without a check.</summary>
-    public WatchContinuity? Continuity { get; init; }
+    public WatchResumeCheck? Continuity { get; init; }
 
     /// <summary>
     /// Whether the watch ends as compacted when a member is reached again after an interruption. It is for callers that then read
@@ -227,11 +227,12 @@ internal sealed class WatchReader : IDisposable
             options = options.WithHeaders([.. options.Headers!.Where(entry => entry.Key != ClusterConnection.HasLeader.Key)]);
         }
 
-        _route = new WatchRoute(endpoint, endpoint.Connection, options);
+        _route = new WatchEndpointAndToken(endpoint, endpoint.Connection, options);
         return await OpenAsync(_route, wasDisplaced: false).ConfigureAwait(false);
     }
 
-    private async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> OpenAsync(WatchRoute route, bool wasDisplaced)
+    private async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> OpenAsync(WatchEndpointAndToken route,
+        bool wasDisplaced)
     {
         WatchCreateRequest request = _wanted.Clone();
         request.StartRevision = _next;

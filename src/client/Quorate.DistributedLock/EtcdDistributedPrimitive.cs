@@ -12,7 +12,7 @@ public abstract class EtcdDistributedPrimitive
     /// <summary>The name that was passed to the provider. All processes that use it share the lock or semaphore.</summary>
     public virtual string Name { get; }
 
-    private LockAcquirer Places => _acquirer ?? throw MockErrors.NotOverridden(this);
+    private LockAcquirer Places => _acquirer ?? throw NotMockedErrors.NotOverridden(this);
 
     /// <summary>
     /// Acquires the lock, or a place in the semaphore. Returns null if the timeout expires first; with a timeout of zero it does

@@ -17,9 +17,9 @@ public class EtcdDistributedReaderWriterLock : IDistributedReaderWriterLock
     /// <summary>The name that was passed to the provider. All processes that use it share the lock.</summary>
     public virtual string Name { get; } = "";
 
-    private LockAcquirer Readers => field ?? throw MockErrors.NotOverridden(this);
+    private LockAcquirer Readers => field ?? throw NotMockedErrors.NotOverridden(this);
 
-    private LockAcquirer Writers => field ?? throw MockErrors.NotOverridden(this);
+    private LockAcquirer Writers => field ?? throw NotMockedErrors.NotOverridden(this);
 
     /// <summary>
     /// Acquires the lock as one of its readers. Returns null if the timeout expires first; with a timeout of zero it does not

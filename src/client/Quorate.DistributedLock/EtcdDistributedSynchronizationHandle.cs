@@ -43,7 +43,7 @@ public class EtcdDistributedSynchronizationHandle : IDistributedSynchronizationH
     /// <summary>A condition for transactions in the same cluster. It is true while this handle holds the lock.</summary>
     public virtual Condition IsHeld => Entry.IsHeld;
 
-    private LockQueueEntry Entry => _entry ?? throw MockErrors.NotOverridden(this);
+    private LockQueueEntry Entry => _entry ?? throw NotMockedErrors.NotOverridden(this);
 
     public virtual ValueTask DisposeAsync()
     {

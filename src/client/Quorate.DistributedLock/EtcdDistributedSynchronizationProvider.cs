@@ -27,7 +27,7 @@ public class EtcdDistributedSynchronizationProvider(EtcdClient client, TimeSpan?
     {
     }
 
-    private EtcdClient Client => client ?? throw MockErrors.NotOverridden(this);
+    private EtcdClient Client => client ?? throw NotMockedErrors.NotOverridden(this);
 
     /// <summary>Creates a lock for one holder at a time.</summary>
     public virtual EtcdDistributedLock CreateLock(string name) =>

@@ -50,7 +50,7 @@ public static class EtcdHostingExtensions
         var options = new LeaderElectedOptions();
         configure?.Invoke(options);
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.Ttl, TimeSpan.Zero);
-        services.TryAddSingleton<ShutdownBudget>();
+        services.TryAddSingleton<LeaseRevokeTimeout>();
         return services.AddSingleton<IHostedService>(provider => new LeaderElectedService<TWorker>(provider,
             Client(provider, options.Client), name, options, provider.GetRequiredService<ILogger<TWorker>>()));
     }
@@ -74,9 +74,9 @@ public static class EtcdHostingExtensions
         var options = new EtcdRegistrationOptions();
         configure?.Invoke(options);
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.Ttl, TimeSpan.Zero);
-        services.TryAddSingleton<ShutdownBudget>();
+        services.TryAddSingleton<LeaseRevokeTimeout>();
         return services.AddSingleton<IHostedService>(provider => new RegistrationService(Client(provider, options.Client), name,
-            () => url(provider), provider.GetRequiredService<ShutdownBudget>(), options,
+            () => url(provider), provider.GetRequiredService<LeaseRevokeTimeout>(), options,
             provider.GetRequiredService<ILogger<RegistrationService>>()));
     }
 

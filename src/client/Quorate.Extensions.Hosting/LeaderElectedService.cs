@@ -18,12 +18,12 @@ internal sealed partial class LeaderElectedService<
 
     private readonly ILogger _logger = logger;
     private readonly BackgroundLoop _loop = new($"The election {name}", logger, client.Options.TimeProvider);
-    private readonly ShutdownBudget _budget = services.GetRequiredService<ShutdownBudget>();
+    private readonly LeaseRevokeTimeout _budget = services.GetRequiredService<LeaseRevokeTimeout>();
     private readonly SemaphoreSlim _leading = new(1, 1);
 
     /// <summary>
     /// Waits for the worker to stop for as long as the host allows. It then waits for the resignation, which needs the cluster,
-    /// only as long as the <c>ShutdownBudget</c> allows.
+    /// only as long as the <c>LeaseRevokeTimeout</c> allows.
     /// </summary>
     public override async Task StopAsync(CancellationToken cancellationToken)
     {

@@ -6,7 +6,7 @@ using Quorate.Client;
 namespace Quorate.Extensions.Hosting;
 
 /// <summary>Keeps a service registered from the moment when the host has started until it begins to stop.</summary>
-internal sealed partial class RegistrationService(EtcdClient client, string name, Func<string> url, ShutdownBudget budget,
+internal sealed partial class RegistrationService(EtcdClient client, string name, Func<string> url, LeaseRevokeTimeout budget,
     EtcdRegistrationOptions options, ILogger<RegistrationService> logger) : IHostedLifecycleService, IAsyncDisposable, IDisposable
 {
     private readonly ILogger _logger = logger;

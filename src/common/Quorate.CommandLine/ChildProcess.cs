@@ -61,7 +61,7 @@ public static partial class ChildProcess
             all[name] = value;
         }
 
-        if (ProcessGuard.OwnsProcess)
+        if (ProcessWatchdog.OwnsProcess)
         {
             InheritedSignals.KeepChildStatus();
         }

@@ -12,7 +12,7 @@ internal static class ProgramHost
     /// <param name="mayBeService">Whether Windows may have started the program as a service.</param>
     public static int Run(Func<int> program, bool mayBeService)
     {
-        ProcessGuard.OwnsProcess = true;
+        ProcessWatchdog.OwnsProcess = true;
         if (OperatingSystem.IsWindows())
         {
             return RunOnWindows(() => RunAndReport(program), mayBeService);
@@ -33,7 +33,7 @@ internal static class ProgramHost
 
     /// <summary>
     /// Runs the program, and turns an unhandled I/O error, such as output to a full disk, into a message and exit code 1. Other
-    /// exceptions go to the current <c>ProcessGuard</c>, if there is one, which logs them and exits.
+    /// exceptions go to the current <c>ProcessWatchdog</c>, if there is one, which logs them and exits.
     /// </summary>
     private static int RunAndReport(Func<int> program)
     {
@@ -46,7 +46,7 @@ internal static class ProgramHost
             TryConsole(() => Console.Error.WriteLine($"Error: {error.Message}"));
             return ExitCodes.Error;
         }
-        catch (Exception error) when (ProcessGuard.Current is { } guard)
+        catch (Exception error) when (ProcessWatchdog.Current is { } guard)
         {
             guard.Exit("main", error);
             return ExitCodes.Error;

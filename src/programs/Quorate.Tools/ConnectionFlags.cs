@@ -162,9 +162,9 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         }
     }
 
-    private ConnectionSettings ToSettings(IReadOnlyList<string> endpoints)
+    private ConnectionFlagValues ToSettings(IReadOnlyList<string> endpoints)
     {
-        var settings = new ConnectionSettings
+        var settings = new ConnectionFlagValues
         {
             Endpoints = endpoints,
             Tls = TlsOf(Secret, () => Credentials),

@@ -5,7 +5,7 @@ using Quorate.Proxy;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Hosting;
 
-QuorateBuild.Current = QuorateBuild.Of(typeof(Program).Assembly);
+QuorateBuildInfo.Current = QuorateBuildInfo.Of(typeof(Program).Assembly);
 return ProgramHost.Run(() => RunAsync().GetAwaiter().GetResult(), mayBeService: true);
 
 Task<int> RunAsync()

@@ -63,8 +63,9 @@ internal static class CtlProgram
     [
         .. KeyCommands.All, .. TxnCommand.All, .. WatchCommand.All, .. LeaseCommands.All, .. MemberCommands.All,
         .. EndpointCommands.All, .. MaintenanceCommands.All, .. SnapshotCommand.All, .. AuthCommands.All, .. LockCommands.All,
-        .. ClusterCommands.All, .. LimitCommands.All, .. MirrorCommand.All, .. CheckCommands.All, .. OfflineCommands.All,
-        .. SecretCommands.All, IssueCredentialsCommand.Command, ConsoleCommand.Command, TopCommand.Command, CallsCommand.Command,
+        .. ClusterInitCommand.All, .. LimitCommands.All, .. MirrorCommand.All, .. CheckCommands.All, .. EtcdutlForwarder.All,
+        .. ClusterSecretCommands.All, IssueCredentialsCommand.Command, ConsoleCommand.Command, TopCommand.Command,
+            CallsCommand.Command,
         DuCommand.Command, .. PrefixCommands.All,
         new("completion", "bash|zsh|fish|powershell", "Generates a completion script for a shell",
             "source <(etcdctl completion bash)", _ => { }, context => Print(CompletionScript.For(Table!, context.Arguments))),
@@ -134,7 +135,7 @@ internal static class CtlProgram
             return await Print(HelpText.Of(Table, command, group)).ConfigureAwait(false);
         }
 
-        if (command.Path is not ("version" or "options" or "completion" or "help") && !OfflineCommands.Includes(command, flags)
+        if (command.Path is not ("version" or "options" or "completion" or "help") && !EtcdutlForwarder.Includes(command, flags)
             && !ReadEnvironment(flags, environment, command))
         {
             return ExitCodes.Error;

@@ -13,7 +13,7 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
     private readonly PoolUsage _queues = new(budget, budget.Queues);
 
     /// <summary>The account's part of the scheduler's state. The scheduler's lock guards it.</summary>
-    public WaitingJobs Jobs { get; } = new();
+    public AccountJobQueue Jobs { get; } = new();
 
     /// <summary>Whether less than half of the budget is used. Only then should work that is optional take memory.</summary>
     public bool HasSpareMemory => budget.Used < budget.Limit / 2;

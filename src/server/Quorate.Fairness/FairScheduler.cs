@@ -20,13 +20,13 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
 
     private readonly Lock _gate = new();
     private readonly DedicatedThreadPool? _threads = maxThreads > 0 ? new("call", maxThreads, kept: 2) : null;
-    private readonly PriorityQueue<WaitingJobs, long> _accounts = new();
+    private readonly PriorityQueue<AccountJobQueue, long> _accounts = new();
     private readonly long _turn = (long)(Turn.TotalSeconds * time.TimestampFrequency);
 
     /// <summary>
-    /// The highest used time (<c>WaitingJobs.Used</c>) with which an account has been taken from the queue for a turn. An account
-    /// that was idle is moved forward to this value. Without that, it could save up time while idle, and then keep all others
-    /// waiting.
+    /// The highest used time (<c>AccountJobQueue.Used</c>) with which an account has been taken from the queue for a turn. An
+    /// account that was idle is moved forward to this value. Without that, it could save up time while idle, and then keep all
+    /// others waiting.
     /// </summary>
     private long _virtualTime;
 
@@ -72,7 +72,7 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
     {
         lock (_gate)
         {
-            WaitingJobs account = job.Siblings;
+            AccountJobQueue account = job.Siblings;
             if (account.Count == 0)
             {
                 account.Used = Math.Max(account.Used, _virtualTime);
@@ -132,7 +132,7 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
     {
         lock (_gate)
         {
-            if (!_accounts.TryDequeue(out WaitingJobs? account, out long used))
+            if (!_accounts.TryDequeue(out AccountJobQueue? account, out long used))
             {
                 return null;
             }

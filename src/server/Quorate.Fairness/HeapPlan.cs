@@ -1,8 +1,8 @@
 namespace Quorate.Fairness;
 
 /// <summary>
-/// Divides the heap of a member among its parts. Each <see cref="HeapPart"/> reports what it holds, and may take a share of what
-/// the parts before it leave free. So the parts together fit, and buffers shrink as the data grows. The data itself (keys,
+/// Divides the heap of a member among its parts. Each <see cref="HeapConsumer"/> reports what it holds, and may take a share of
+/// what the parts before it leave free. So the parts together fit, and buffers shrink as the data grows. The data itself (keys,
 /// leases, users and roles) cannot shrink on demand. The limit on the data leaves just enough room for the member to keep
 /// working. This class is thread-safe.
 /// </summary>
@@ -31,12 +31,12 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     private const long ContainerMargin = 16 * MiB;
 
     /// <summary>
-    /// <c>HeapPart.OldStates</c> and <c>HeapPart.Events</c> may each keep <see cref="BufferHeap"/> divided by this number, and
-    /// less when the heap is nearly full.
+    /// <c>HeapConsumer.OldStates</c> and <c>HeapConsumer.Events</c> may each keep <see cref="BufferHeap"/> divided by this
+    /// number, and less when the heap is nearly full.
     /// </summary>
     private const int HistoryDivisor = 6;
 
-    private readonly Func<long>?[] _sizes = new Func<long>?[(int)HeapPart.Events + 1];
+    private readonly Func<long>?[] _sizes = new Func<long>?[(int)HeapConsumer.Events + 1];
 
     public long Heap => heap?.Invoke() ?? ProcessMemory.Heap;
 
@@ -48,7 +48,7 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     public long BufferHeap => memory > 0 ? Math.Min(Heap, Math.Max(memory, 128 * MiB) / 4 * 3) : Heap;
 
     /// <summary>The bytes of keys, leases, users and roles.</summary>
-    public long DataBytes => SizeBefore(HeapPart.Tokens);
+    public long DataBytes => SizeBefore(HeapConsumer.Tokens);
 
     /// <summary>
     /// The bytes of data that this member can hold. Connected clients do not lower this limit: they can move to another member,
@@ -63,7 +63,7 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     public long LoadingBytes { get; set; }
 
     /// <summary>The bytes of connections, streams and watchers on the heap.</summary>
-    public long ClientBytes => SizeOf(HeapPart.Connections) + SizeOf(HeapPart.Watchers) + LastingCalls;
+    public long ClientBytes => SizeOf(HeapConsumer.Connections) + SizeOf(HeapConsumer.Watchers) + LastingCalls;
 
     /// <summary>
     /// The bytes of heap that further clients may take. If it is negative, <see cref="ShedClients"/> must be called.
@@ -88,7 +88,7 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// <summary>Returns the bytes that OpenSSL holds for connections, outside the heap.</summary>
     public Func<long> NativeBytes { get; set; } = () => 0;
 
-    /// <summary>Returns the bytes of open streams, which are a part of <see cref="HeapPart.Calls"/>.</summary>
+    /// <summary>Returns the bytes of open streams, which are a part of <see cref="HeapConsumer.Calls"/>.</summary>
     public Func<long> StreamBytes { get; set; } = () => 0;
 
     /// <summary>
@@ -114,25 +114,25 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// </summary>
     private long Usable => (Heap / 20 * 17) - BaseBytes;
 
-    private long ClientLimit => Math.Max(LeastClientBytes, RoomFor(HeapPart.Connections) - LoadingBytes - (WorkingRoom / 2));
+    private long ClientLimit => Math.Max(LeastClientBytes, RoomFor(HeapConsumer.Connections) - LoadingBytes - (WorkingRoom / 2));
 
     /// <summary>The bytes that must remain for all other parts when the data is at its limit.</summary>
     private long WorkingRoom => (8 * MiB) + (Heap / 24);
 
     /// <summary>
-    /// The bytes that open streams and watchers hold, apart from those counted in <see cref="HeapPart.Watchers"/>.
+    /// The bytes that open streams and watchers hold, apart from those counted in <see cref="HeapConsumer.Watchers"/>.
     /// </summary>
-    public long LastingCalls => StreamBytes() + RestOfWatchers(SizeOf(HeapPart.Watchers));
+    public long LastingCalls => StreamBytes() + RestOfWatchers(SizeOf(HeapConsumer.Watchers));
 
     /// <summary>
-    /// Returns the bytes that watchers take beyond the given ones in <see cref="HeapPart.Watchers"/>, which are half of their
+    /// Returns the bytes that watchers take beyond the given ones in <see cref="HeapConsumer.Watchers"/>, which are half of their
     /// size. The other half is charged to the memory budget, and the entries that route events to them take about another
     /// quarter. These three quarters are one and a half times the given bytes.
     /// </summary>
     public static long RestOfWatchers(long bytes) => bytes / 2 * 3;
 
     /// <param name="size">Returns the part's bytes. Any thread calls it, also under locks, so it must only read fields.</param>
-    public void Register(HeapPart part, Func<long> size) => _sizes[(int)part] = size;
+    public void Register(HeapConsumer part, Func<long> size) => _sizes[(int)part] = size;
 
     /// <summary>
     /// Closes client connections if they no longer fit into the heap. It is called at each tick of the member, and between ticks
@@ -146,36 +146,36 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
         }
     }
 
-    public long SizeOf(HeapPart part) => _sizes[(int)part]?.Invoke() ?? 0;
+    public long SizeOf(HeapConsumer part) => _sizes[(int)part]?.Invoke() ?? 0;
 
     /// <summary>Returns the bytes that the earlier parts leave free.</summary>
-    public long RoomFor(HeapPart part) => Usable - SizeBefore(part);
+    public long RoomFor(HeapConsumer part) => Usable - SizeBefore(part);
 
     /// <summary>
     /// Returns the bytes that a part may hold now: a share of what the earlier parts leave free. Most parts also have a minimum
     /// that lets them make progress, or a maximum beyond which more is not useful. Throws for the data and for watchers, which
     /// have no limit of their own.
     /// </summary>
-    public long LimitOf(HeapPart part) => part switch
+    public long LimitOf(HeapConsumer part) => part switch
     {
-        HeapPart.Tokens => Between(2 * MiB, (RoomFor(part) - ClientBytes) / 3, BufferHeap / 8),
+        HeapConsumer.Tokens => Between(2 * MiB, (RoomFor(part) - ClientBytes) / 3, BufferHeap / 8),
 
         // This limit covers connections and their streams. It is below ClientLimit, so new connections have to wait before any
         // existing one is closed, unless watchers fill the difference. The second term leaves a third of the heap for calls.
-        HeapPart.Connections => Math.Min(ClientLimit / 9 * 8, (Heap - BaseBytes) / 3 * 2),
-        HeapPart.Calls => RoomFor(part) / 3 * 2,
-        HeapPart.Batches => Math.Max(4 * MiB, RoomFor(part) / 2),
-        HeapPart.Log => Between(4 * MiB, RoomFor(part) / 3 * 2, Math.Max(BufferHeap / 3, 64 * MiB)),
-        HeapPart.OldStates or HeapPart.Events => Between(2 * MiB, RoomFor(part) / 2, BufferHeap / HistoryDivisor),
+        HeapConsumer.Connections => Math.Min(ClientLimit / 9 * 8, (Heap - BaseBytes) / 3 * 2),
+        HeapConsumer.Calls => RoomFor(part) / 3 * 2,
+        HeapConsumer.Batches => Math.Max(4 * MiB, RoomFor(part) / 2),
+        HeapConsumer.Log => Between(4 * MiB, RoomFor(part) / 3 * 2, Math.Max(BufferHeap / 3, 64 * MiB)),
+        HeapConsumer.OldStates or HeapConsumer.Events => Between(2 * MiB, RoomFor(part) / 2, BufferHeap / HistoryDivisor),
         _ => throw new ArgumentOutOfRangeException(nameof(part), "the part has no limit of its own"),
     };
 
     private static long Between(long least, long share, long most) => Math.Max(least, Math.Min(share, most));
 
-    private long SizeBefore(HeapPart end)
+    private long SizeBefore(HeapConsumer end)
     {
         long size = 0;
-        for (HeapPart part = HeapPart.Keys; part < end; part++)
+        for (HeapConsumer part = HeapConsumer.Keys; part < end; part++)
         {
             size += SizeOf(part);
         }

@@ -6,10 +6,10 @@ namespace Quorate.Fairness;
 /// Work of one call that runs in turns. The work awaits <see cref="TurnAsync"/> before each step, and a step should take less
 /// than 100 µs. Only one flow of control may use a job.
 /// </summary>
-internal sealed class Job(FairScheduler scheduler, WaitingJobs siblings) : INotifyCompletion
+internal sealed class Job(FairScheduler scheduler, AccountJobQueue siblings) : INotifyCompletion
 {
     /// <summary>The waiting jobs of the same account.</summary>
-    public WaitingJobs Siblings => siblings;
+    public AccountJobQueue Siblings => siblings;
 
     /// <summary>The time that the job has had, in the units of the scheduler's clock. The scheduler's lock guards it.</summary>
     public long Used { get; set; }

@@ -109,7 +109,7 @@ internal sealed class MemoryBudget
     /// </param>
     public static MemoryBudget Within(HeapPlan heap, long maxRequest)
     {
-        long Share() => Math.Max(heap.LimitOf(HeapPart.Calls), 4 * maxRequest);
+        long Share() => Math.Max(heap.LimitOf(HeapConsumer.Calls), 4 * maxRequest);
 
         // The budget's share of the heap falls as the data grows, but open streams keep their memory. So keep the limit above
         // what they hold, or no other call would find room.
@@ -118,7 +118,7 @@ internal sealed class MemoryBudget
         {
             _clientRoom = () => heap.ClientRoom,
         };
-        heap.Register(HeapPart.Calls, () => budget.Used);
+        heap.Register(HeapConsumer.Calls, () => budget.Used);
         return budget;
     }
 

@@ -16,7 +16,7 @@ internal sealed class RoundRobin<T>
     public int Count => _items.Count;
 
     /// <param name="call">Null for the server's own work.</param>
-    public void Add(T item, ICall? call) =>
+    public void Add(T item, IQueuedCall? call) =>
         _items.Add(item, new Node(item, GroupOf(GroupOf(_root, call?.Account ?? s_nobody), call ?? s_nobody)));
 
     /// <summary>Removes the item whose turn it is, and returns it; null if the queue is empty.</summary>

@@ -107,7 +107,7 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
             step.Rows.ForEach(row => backend.Delete(Buckets.Key, RevisionKey.Encode(row.Main, row.Sub, row.IsTombstone)));
             backend.Pending.NoteDecoded(Math.Min(step.Seen, (long)step.Rows.Count * Batch.ItemsPerPage));
             Volatile.Write(ref _compactedRows, _compactedRows + step.Rows.Count);
-            if (backend.Pending.CommitSize > heap.LimitOf(HeapPart.Batches) / 4)
+            if (backend.Pending.CommitSize > heap.LimitOf(HeapConsumer.Batches) / 4)
             {
                 return null;
             }

@@ -17,8 +17,8 @@ internal sealed class HistorySizeScan
 
     private readonly Keyspace _keyspace;
     private readonly StoreState _state;
-    private readonly IEnumerator<KeyEntry> _keys;
-    private KeyEntry? _key;
+    private readonly IEnumerator<FoundKey> _keys;
+    private FoundKey? _key;
     private SpaceTotals _keySize;
     private Revision? _live;
     private Revision? _keptByCompaction;
@@ -27,7 +27,7 @@ internal sealed class HistorySizeScan
 
     public HistorySizeScan(Keyspace keyspace, params IReadOnlyList<KeyRange> ranges)
     {
-        ReaderView reading = keyspace.BeginRead();
+        IndexAndRowsView reading = keyspace.BeginRead();
         reading.Rows.Release();
         _keyspace = keyspace;
         _state = reading.State;
@@ -76,7 +76,7 @@ internal sealed class HistorySizeScan
     /// <summary>Visits up to this many keys and revisions, or a MiB of them. Returns false when the scan is complete.</summary>
     public bool Step(int items = ItemsPerStep)
     {
-        ReaderView reading = _keyspace.BeginRead();
+        IndexAndRowsView reading = _keyspace.BeginRead();
         try
         {
             SawReplacement = reading.State != _state;
@@ -122,7 +122,7 @@ internal sealed class HistorySizeScan
             return false;
         }
 
-        KeyEntry key = _keys.Current;
+        FoundKey key = _keys.Current;
         _key = key;
         _live = key.TryGet(Revision, out Revision live) ? live : null;
         _keptByCompaction = key.TryGet(Compacted, out Revision kept) ? kept : null;

@@ -16,7 +16,7 @@ internal sealed class KeptRevisions(KeyIndex index, long at)
 
     private readonly PriorityQueue<ArraySegment<Place>, Place> _runs = new();
     private readonly List<Place> _run = [];
-    private IEnumerator<KeyEntry>? _keys = index.Walk([], null).GetEnumerator();
+    private IEnumerator<FoundKey>? _keys = index.Walk([], null).GetEnumerator();
 
     /// <summary>
     /// Collects the kept revisions of the next keys of the index into one sorted run. Returns true once all keys are done, after

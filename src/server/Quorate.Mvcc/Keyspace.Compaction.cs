@@ -80,7 +80,7 @@ public sealed partial class Keyspace
             return 0;
         }
 
-        ReaderView reading = BeginRead();
+        IndexAndRowsView reading = BeginRead();
         try
         {
             return reading.State == scan.State ? scan.Step(reading.Rows, rows) : 0;

@@ -39,7 +39,7 @@ public sealed partial class Keyspace
         var range = new KeyRange(request.Key.ToByteArray(), request.RangeEnd.ToByteArray());
         for (byte[]? from = range.Start; from is not null;)
         {
-            List<KeyEntry> keys = SomeLiveKeys(range, from);
+            List<FoundKey> keys = SomeLiveKeys(range, from);
             if (request.PrevKv && keys.Count > 0 && response.Deleted == 0)
             {
                 NoteRead(response, new RangeRequest { Key = request.Key, RangeEnd = request.RangeEnd });
@@ -57,7 +57,7 @@ public sealed partial class Keyspace
     /// Returns at most <c>DeletedAtOnce</c> existing keys of a range, from the key <paramref name="from"/> on. A deletion works
     /// in such portions because the index cannot be walked while it changes, and a list of all keys might not fit into memory.
     /// </summary>
-    private List<KeyEntry> SomeLiveKeys(KeyRange range, byte[] from)
+    private List<FoundKey> SomeLiveKeys(KeyRange range, byte[] from)
     {
         if (range.IsSingleKey)
         {
@@ -67,7 +67,7 @@ public sealed partial class Keyspace
         return [.. Index.Working.Range(from, range.Below).Where(entry => entry.IsLive).Take(DeletedAtOnce)];
     }
 
-    private void Delete(KeyEntry entry)
+    private void Delete(FoundKey entry)
     {
         byte[] key = entry.Key;
         Index.Delete(entry, new Revision(NextRevision, _changes.Count, true));

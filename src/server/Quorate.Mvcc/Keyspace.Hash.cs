@@ -38,7 +38,7 @@ public sealed partial class Keyspace
     /// </summary>
     internal bool HasPortableHash(long revision)
     {
-        ReaderView reading = BeginRead();
+        IndexAndRowsView reading = BeginRead();
         try
         {
             return revision > Math.Max(reading.Compacted, 0) && (reading.Compacted <= 0 || reading.Root.Range([], null)
@@ -52,8 +52,8 @@ public sealed partial class Keyspace
 
     internal async Task<KeyHash> HashAsync(long revision, Func<ValueTask> afterStep)
     {
-        ReaderView reading = BeginRead();
-        using var read = new ReadStateHold(OldStates, reading.View) { Holder = "hash", IsScanning = true };
+        IndexAndRowsView reading = BeginRead();
+        using var read = new MovableReadHold(OldStates, reading.View) { Holder = "hash", IsScanning = true };
         long current = reading.Revision;
         KeyHash known = reading.State.CompactionHashes.LastOrDefault(stored => stored.HashRevision == revision);
         if (revision > 0 && known.HashRevision > 0)

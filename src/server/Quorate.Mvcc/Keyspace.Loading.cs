@@ -48,7 +48,7 @@ public sealed partial class Keyspace
     /// Returns an object that finds the lease of a key without reading its row. Returns null if a row may name a lease that does
     /// not exist: the lessor ignores such a key, so its answer would differ from the row.
     /// </summary>
-    private Reading.LeaseLookup? LeaseLookupOf(StoreState state) =>
+    private Reading.KeyLeaseLookup? LeaseLookupOf(StoreState state) =>
         _leases.MayHaveIgnoredKey ? null : new(state.Index, _leases.LeaseOf);
 
     private StoreState Load(Action<ReadOnlySpan<byte>, long> setLease, Action? makeRoom)

@@ -32,7 +32,7 @@ public sealed partial class Keyspace
     /// </summary>
     internal LazyResponse BeginRange(RangeRequest request)
     {
-        ReaderView reading = BeginRead();
+        IndexAndRowsView reading = BeginRead();
         var message = new RangeResponse { Header = new ResponseHeader { Revision = reading.Revision } };
         LazyResponse response = ResponseOf(message, reading);
         try
@@ -60,7 +60,7 @@ public sealed partial class Keyspace
     /// </summary>
     internal LazyResponse BeginReadTxn(TxnRequest request)
     {
-        ReaderView reading = BeginRead();
+        IndexAndRowsView reading = BeginRead();
         var message = new TxnResponse { Header = new ResponseHeader { Revision = reading.Revision } };
         LazyResponse response = ResponseOf(message, reading);
         foreach (RequestOp operation in request.Success.Concat(request.Failure))
@@ -82,13 +82,13 @@ public sealed partial class Keyspace
 
     private static IEnumerable<int> ReadTxnSteps(TxnRequest request, LazyResponse response, long compacted)
     {
-        ReadStateHold read = response.Read;
+        MovableReadHold read = response.Read;
         var message = (TxnResponse)response.Message;
         bool holds = true;
         foreach (Compare compare in request.Compare.TakeWhile(_ => holds))
         {
             holds = TxnComparisons.HoldsWithoutKey(compare);
-            foreach (KeyEntry key in TxnComparisons.KeysOf(compare, read.Index))
+            foreach (FoundKey key in TxnComparisons.KeysOf(compare, read.Index))
             {
                 if (key.TryGet(read.Revision, out Revision revision)
                     && !(holds = TxnComparisons.Holds(compare, read.PartsOf(revision))))
@@ -114,8 +114,8 @@ public sealed partial class Keyspace
         }
     }
 
-    private LazyResponse ResponseOf(IMessage message, in ReaderView reading, bool followsWrite = false) => new(message,
-        new ReadStateHold(OldStates, reading.View)
+    private LazyResponse ResponseOf(IMessage message, in IndexAndRowsView reading, bool followsWrite = false) => new(message,
+        new MovableReadHold(OldStates, reading.View)
         {
             Holder = "response",
             FollowsWrite = followsWrite,

@@ -76,7 +76,7 @@ public sealed partial class Keyspace
         }
 
         bool holds = TxnComparisons.HoldsWithoutKey(compare);
-        foreach (KeyEntry key in TxnComparisons.KeysOf(compare, Index.Working))
+        foreach (FoundKey key in TxnComparisons.KeysOf(compare, Index.Working))
         {
             if (key.IsLive && !(holds = HoldsNow(compare, key)))
             {
@@ -87,7 +87,7 @@ public sealed partial class Keyspace
         return holds;
     }
 
-    private bool HoldsNow(Compare compare, KeyEntry key)
+    private bool HoldsNow(Compare compare, FoundKey key)
     {
         if (compare.Target is not (Compare.Types.CompareTarget.Value or Compare.Types.CompareTarget.Lease))
         {

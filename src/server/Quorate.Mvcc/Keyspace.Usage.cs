@@ -53,7 +53,7 @@ public sealed partial class Keyspace
     /// <summary>Returns the length of a key's value; 0 if the key does not exist.</summary>
     internal int ValueLengthOf(ReadOnlySpan<byte> key)
     {
-        ReaderView reading = BeginRead();
+        IndexAndRowsView reading = BeginRead();
         try
         {
             return reading.Root.Find(key) is { } entry && entry.TryGet(reading.Revision, out Revision revision)

@@ -31,10 +31,10 @@ public sealed partial class Keyspace
         _backend = backend;
         _leases = leases;
         _compactions = new CompactionQueue(backend, heap, hash => CompactionHashed?.Invoke(hash));
-        OldStates = new StateReclaimer(() => BeginRead().View);
+        OldStates = new LongReadLimiter(() => BeginRead().View);
         _state = Load((key, lease) => leases.Attach(key.ToArray(), lease), makeRoom: null);
         _state.Leases = LeaseLookupOf(_state);
-        heap.Register(HeapPart.Keys, () => State.Index.Bytes);
+        heap.Register(HeapConsumer.Keys, () => State.Index.Bytes);
         _compactions.Resume(_state);
     }
 
@@ -61,7 +61,7 @@ public sealed partial class Keyspace
     /// <summary>
     /// Tracks the long reads that hold old states of the store, and ends them if they keep too much memory or disk space.
     /// </summary>
-    internal StateReclaimer OldStates { get; }
+    internal LongReadLimiter OldStates { get; }
 
     /// <summary>Raised on the applier thread after each revision, with its changes.</summary>
     public event Action<long, IReadOnlyList<Change>>? Changed;
@@ -80,7 +80,7 @@ public sealed partial class Keyspace
     /// Returns a consistent set of state, revision, index and rows for a read. It is thread-safe. The caller must release the
     /// rows.
     /// </summary>
-    internal ReaderView BeginRead()
+    internal IndexAndRowsView BeginRead()
     {
         while (true)
         {
@@ -94,7 +94,7 @@ public sealed partial class Keyspace
             {
                 if (!state.IsEnding && state.Compacted == compacted && kept.TryAcquire())
                 {
-                    return new ReaderView(state, revision, compacted, root, kept);
+                    return new IndexAndRowsView(state, revision, compacted, root, kept);
                 }
 
                 state.WaitIfEnding();
@@ -106,7 +106,7 @@ public sealed partial class Keyspace
             {
                 // Kept is set before a snapshot replaces the database, and Compacted rises before rows are removed. Neither has
                 // happened, so the view belongs to this state and has all rows that the reader may need.
-                return new ReaderView(state, revision, compacted, root, view);
+                return new IndexAndRowsView(state, revision, compacted, root, view);
             }
 
             view.Release();

@@ -39,7 +39,7 @@ internal sealed class RevisionWriter(Backend backend)
     /// <c>MaxCopiedBytes</c> go into compact lists.
     /// </summary>
     /// <param name="key">The bytes of the entry's key.</param>
-    public void AddDeletion(long revision, in KeyEntry entry, byte[] key)
+    public void AddDeletion(long revision, in FoundKey entry, byte[] key)
     {
         if (_copiedBytes < MaxCopiedBytes)
         {

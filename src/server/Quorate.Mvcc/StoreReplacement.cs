@@ -8,7 +8,7 @@ namespace Quorate.Mvcc;
 /// earlier if the new index needs the memory of the old one.
 /// </summary>
 /// <param name="exchangeOthers">Replaces other data that reads depend on.</param>
-internal sealed class StoreReplacement(StoreState old, IKeyLeases leases, StateReclaimer holds, Action? exchangeOthers)
+internal sealed class StoreReplacement(StoreState old, IKeyLeases leases, LongReadLimiter holds, Action? exchangeOthers)
 {
     /// <summary>
     /// The lease of each key in the new store. They are collected here while the lessor still serves the old store. It is null

@@ -30,7 +30,7 @@ internal sealed class StoreState(KeyIndex index)
     /// Finds the lease of a key without reading its row; null if a row may name a lease that the lessor does not have. It is set
     /// before the state is published.
     /// </summary>
-    public Reading.LeaseLookup? Leases { get; set; }
+    public Reading.KeyLeaseLookup? Leases { get; set; }
 
     public long Revision
     {

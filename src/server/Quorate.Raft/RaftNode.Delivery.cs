@@ -83,6 +83,6 @@ public sealed partial class RaftNode
 
         progress.Idle = progress.Idle is { } idle && idle.LogEnd == end
             ? idle with { Last = _ticks }
-            : new FollowerIdlePeriod(end, _ticks, _ticks);
+            : new LaggingFollowerIdlePeriod(end, _ticks, _ticks);
     }
 }

@@ -144,7 +144,7 @@ public interface IMember
     /// Proposes a request on behalf of a client's call. The request is queued fairly under that client's account, and is dropped
     /// if the call is cancelled before its turn.
     /// </summary>
-    internal ValueTask<object> ProposeAsync(InternalRaftRequest request, ICall? call, CancellationToken cancellation) =>
+    internal ValueTask<object> ProposeAsync(InternalRaftRequest request, IQueuedCall? call, CancellationToken cancellation) =>
         ProposeAsync(request, call?.CancellationToken ?? cancellation);
 
     /// <summary>Proposes a request, and reports the outcome to a callback instead of a task.</summary>
@@ -160,7 +160,7 @@ public interface IMember
     /// Like <see cref="ReadBarrierAsync"/>, but the wait also ends if the client's call is cancelled. The result has no meaning;
     /// the method only has the return type of a proposal so that callers can await both in the same way.
     /// </summary>
-    internal async ValueTask<object> BeginReadBarrier(ICall? call, CancellationToken cancellation)
+    internal async ValueTask<object> BeginReadBarrier(IQueuedCall? call, CancellationToken cancellation)
     {
         await ReadBarrierAsync(call?.CancellationToken ?? cancellation).ConfigureAwait(false);
         return this;
@@ -188,7 +188,7 @@ public interface IMember
     /// <summary>
     /// Renews a lease on behalf of a client's call. If renewals have to wait for a connection to the leader, callers take turns.
     /// </summary>
-    internal Task<long> RenewLeaseAsync(long id, ICall? call, CancellationToken cancellation) =>
+    internal Task<long> RenewLeaseAsync(long id, IQueuedCall? call, CancellationToken cancellation) =>
         RenewLeaseAsync(id, cancellation);
 
     /// <summary>Reads a lease's TTL and keys on the leader (spec 02 §11.4). The response has no header yet.</summary>

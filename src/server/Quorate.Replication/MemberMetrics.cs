@@ -95,7 +95,7 @@ public sealed partial class MemberMetrics
         _registry.Gauges("quorate_stalled_since_seconds",
             "Unix time since which a part of the member makes no progress; 0 if it does.", ["part"],
             () => Stall.Parts.Select(part => (new[] { part }, StalledSince(member, part))));
-        VerdictMetrics.Register(_registry, member);
+        ClusterHealthMetrics.Register(_registry, member);
         _registry.Gauge("etcd_debugging_mvcc_keys_total", "Keys.", () => member.Keyspace.KeyCount);
         _registry.Gauge("etcd_debugging_mvcc_current_revision", "The revision of the store.", () => member.Keyspace.Revision);
         _registry.Gauge("etcd_debugging_mvcc_compact_revision", "The revision of the last compaction, -1 before the first.",

@@ -43,7 +43,7 @@ public sealed partial record MemberOptions
 
     internal uint? JoinChecksum { get; init; }
 
-    internal SharedSettings SharedSettings { get; init; }
+    internal ClusterWideSettings ClusterWideSettings { get; init; }
 
     /// <summary>
     /// Whether all directories beside the data directory are earlier or later data directories of this same member. The member
@@ -111,7 +111,7 @@ public sealed partial record MemberOptions
     /// </summary>
     public long SnapshotBytes
     {
-        get => field >= 0 ? field : Math.Min(Math.Max(Heap.RoomFor(HeapPart.Tokens) / 4, 1 << 20),
+        get => field >= 0 ? field : Math.Min(Math.Max(Heap.RoomFor(HeapConsumer.Tokens) / 4, 1 << 20),
             Math.Min(Heap.BufferHeap / 8, 2 * Storage.Wal.WriteAheadLog.SegmentSize));
         init;
     } = -1;
@@ -133,7 +133,7 @@ public sealed partial record MemberOptions
     public long MaxEntryBytes
     {
         get => field > 0 ? field
-            : Math.Min(Math.Clamp(Heap.BufferHeap / 8, 64L << 20, 512L << 20), Heap.LimitOf(HeapPart.Log));
+            : Math.Min(Math.Clamp(Heap.BufferHeap / 8, 64L << 20, 512L << 20), Heap.LimitOf(HeapConsumer.Log));
         init;
     }
 
@@ -143,7 +143,7 @@ public sealed partial record MemberOptions
     /// <see cref="MaxEntryBytes"/>: a follower that drops more than the leader keeps needs a snapshot. The default is the log's
     /// share of the <see cref="Heap"/>.
     /// </summary>
-    public long MaxBacklogBytes { get => field > 0 ? field : Heap.LimitOf(HeapPart.Log); init; }
+    public long MaxBacklogBytes { get => field > 0 ? field : Heap.LimitOf(HeapConsumer.Log); init; }
 
     /// <summary>The size of the container for which the member sizes its buffers, in bytes; 0 for the actual one.</summary>
     internal long MemoryBytes { get; init; }
@@ -235,7 +235,7 @@ public sealed partial record MemberOptions
     public IFileSystem Files { get; init; } = LocalFileSystem.Instance;
 
     /// <summary>Tracks the free and the reserved disk space. It is null except in the options of a started member.</summary>
-    internal DiskSpaceReserve? Disk => (Files as ReservingFileSystem)?.Space;
+    internal DiskSpaceReserve? Disk => (Files as DiskFullRetryFileSystem)?.Space;
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
 

@@ -22,19 +22,20 @@ internal static class CallReportRoutes
         int limit = ReadNumber(call, "limit", MaxRows);
         var window = TimeSpan.FromSeconds(ReadNumber(call, "seconds", 3600));
         TopReport report = await TopReport.ReadAsync(call.Client, window, call.Text("sort"), call.Cancellation);
-        HeldResourceReport held = report.Held;
+        CallerResourceReport held = report.Held;
         return new JsonObject
         {
             ["summary"] = report.Summary,
-            ["titles"] = VerdictJson.Texts(TopRow.Titles),
+            ["titles"] = HealthVerdictJson.Texts(TopRow.Titles),
             ["callers"] = Describe([.. report.ByCaller(withHost: true)], limit),
             ["prefixes"] = report.IsOwnOnly ? null : Describe([.. report.ByPrefix(depth: 0)], limit),
             ["keys"] = report.IsOwnOnly ? null : Describe([.. report.ByKey()], limit),
-            ["holders"] = Describe(HeldResourceReport.HolderTitles, [.. held.Holders.Select(HeldResourceReport.CellsOf)], limit),
-            ["calls"] = Describe(HeldResourceReport.CallTitles,
-                [.. held.Calls.Select(each => HeldResourceReport.CellsOf(each.Member, each.Call, isHex: false))], limit),
-            ["highlights"] = VerdictJson.Texts(report.Highlights(isHex: false)),
-            ["notes"] = VerdictJson.Texts(
+            ["holders"] = Describe(CallerResourceReport.HolderTitles, [.. held.Holders.Select(CallerResourceReport.CellsOf)],
+                limit),
+            ["calls"] = Describe(CallerResourceReport.CallTitles,
+                [.. held.Calls.Select(each => CallerResourceReport.CellsOf(each.Member, each.Call, isHex: false))], limit),
+            ["highlights"] = HealthVerdictJson.Texts(report.Highlights(isHex: false)),
+            ["notes"] = HealthVerdictJson.Texts(
                 [.. report.Notes(window), .. held.NotesOnVersions(), .. held.NotesOnHolders(), .. held.NotesOnCalls()]),
         };
     }
@@ -52,11 +53,12 @@ internal static class CallReportRoutes
         CallsReport report = await CallsReport.ReadAsync(call.Client, request, call.Cancellation);
         return new JsonObject
         {
-            ["titles"] = VerdictJson.Texts(CallRowFormatter.Titles(report.IsAboutSlowCalls)),
+            ["titles"] = HealthVerdictJson.Texts(CallRowFormatter.Titles(report.IsAboutSlowCalls)),
             ["calls"] = new JsonArray([.. report.Records.Select(each =>
-                VerdictJson.Texts(CallRowFormatter.CellsOf(each.Member, each.Call, report.IsAboutSlowCalls, isHex: false)))]),
-            ["causes"] = VerdictJson.Texts(report.Causes),
-            ["notes"] = VerdictJson.Texts(report.Gaps()),
+                HealthVerdictJson.Texts(CallRowFormatter.CellsOf(each.Member, each.Call, report.IsAboutSlowCalls,
+                    isHex: false)))]),
+            ["causes"] = HealthVerdictJson.Texts(report.Causes),
+            ["notes"] = HealthVerdictJson.Texts(report.Gaps()),
             ["start"] = report.NoteOnStart(),
         };
     }
@@ -67,9 +69,9 @@ internal static class CallReportRoutes
 
     private static JsonObject Describe(string[] titles, string[][] rows, int limit) => new()
     {
-        ["titles"] = VerdictJson.Texts(titles),
+        ["titles"] = HealthVerdictJson.Texts(titles),
         ["omitted"] = Math.Max(0, rows.Length - limit),
-        ["rows"] = new JsonArray([.. rows.Take(limit).Select(VerdictJson.Texts)]),
+        ["rows"] = new JsonArray([.. rows.Take(limit).Select(HealthVerdictJson.Texts)]),
     };
 
     private static JsonObject Describe(TopRow[] rows, int limit) => new()
@@ -83,7 +85,7 @@ internal static class CallReportRoutes
             ["isTruncated"] = row.IsTruncated,
             ["name"] = CallReportText.Name(row.Name),
             ["host"] = CallReportText.Name(row.Host),
-            ["figures"] = VerdictJson.Texts(row.Figures()),
+            ["figures"] = HealthVerdictJson.Texts(row.Figures()),
             ["mostly"] = row.Mostly(isHex: false),
         })]),
     };

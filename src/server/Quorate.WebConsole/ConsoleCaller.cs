@@ -10,7 +10,7 @@ internal sealed record ConsoleCaller(EtcdClient Client, bool IsReadOnly, Func<Ta
     /// <summary>
     /// Selects the queue for this caller's large requests. Only a member sets it, because etcdctl has just one user.
     /// </summary>
-    public CallerGroup Group { get; init; } = CallerGroup.Users;
+    public CallerPrivilegeLevel Group { get; init; } = CallerPrivilegeLevel.Users;
 
     /// <summary>The flags with which etcdctl finds its credentials; null on a member, where the page logs in.</summary>
     public IReadOnlyList<string>? Flags { get; init; }

@@ -23,20 +23,20 @@ internal static class ConsoleRoutes
     /// </summary>
     private static readonly TimeSpan s_heartbeat = TimeSpan.FromMilliseconds(250);
 
-    private static readonly RouteQueue s_undo = new(1);
+    private static readonly LargeRequestLimiter s_undo = new(1);
 
     private static readonly Dictionary<string, Route> s_routes = new()
     {
         ["session"] = new(SessionRoute.DescribeAsync),
-        ["sizes"] = new(PrefixSizeRoute.MeasureAsync, new RouteQueue(MaxReports)),
+        ["sizes"] = new(PrefixSizeRoute.MeasureAsync, new LargeRequestLimiter(MaxReports)),
         ["relay"] = new(MemberRelayRoute.CallAsync),
         ["members"] = new(MemberRoutes.ListAsync),
         ["members/join"] = new(MemberRoutes.PlanJoinAsync),
         ["members/add"] = new(MemberRoutes.AddAsync, Writes: true),
         ["members/replace"] = new(MemberRoutes.ReplaceAsync, Writes: true),
-        ["top"] = new(CallReportRoutes.TopAsync, new RouteQueue(MaxReports)),
-        ["calls"] = new(CallReportRoutes.ListAsync, new RouteQueue(MaxReports)),
-        ["export"] = new(ExportRoute.ExportAsync, new RouteQueue(1)),
+        ["top"] = new(CallReportRoutes.TopAsync, new LargeRequestLimiter(MaxReports)),
+        ["calls"] = new(CallReportRoutes.ListAsync, new LargeRequestLimiter(MaxReports)),
+        ["export"] = new(ExportRoute.ExportAsync, new LargeRequestLimiter(1)),
         ["undo/plan"] = new(UndoRoutes.PlanAsync, s_undo),
         ["undo/write"] = new(UndoRoutes.WriteAsync, s_undo, Writes: true),
     };
@@ -53,7 +53,7 @@ internal static class ConsoleRoutes
                 throw ConsoleErrors.ReadOnly();
             }
 
-            if (route.Queue == s_undo && caller.Group == CallerGroup.Strangers)
+            if (route.Queue == s_undo && caller.Group == CallerPrivilegeLevel.Strangers)
             {
                 // A stranger is a user who is not logged in. If authentication is on, this call fails for such a user, who is
                 // thus refused before the large request of an undo is read into memory.
@@ -148,7 +148,8 @@ internal static class ConsoleRoutes
     }
 
     /// <param name="Queue">Limits how many requests run at once, for a route that needs much memory; otherwise null.</param>
-    private sealed record Route(Func<ConsoleCall, Task<JsonObject>> RunAsync, RouteQueue? Queue = null, bool Writes = false);
+    private sealed record Route(Func<ConsoleCall, Task<JsonObject>> RunAsync, LargeRequestLimiter? Queue = null,
+        bool Writes = false);
 
     private readonly record struct Line(ReadOnlyMemory<byte> Bytes, TaskCompletionSource? Sent = null);
 }

@@ -13,7 +13,8 @@ namespace Quorate.WebConsole;
 /// So the call is sent over a connection on which the member has already reported its ID. That connection is never reopened,
 /// since a new one could lead elsewhere.
 /// </summary>
-internal sealed class MemberRelayRoute(ConsoleCall call, JsonMethod method, byte[] request, MemberListResponse cluster,
+internal sealed class MemberRelayRoute(ConsoleCall call, JsonTranscodedGrpcMethod method, byte[] request,
+    MemberListResponse cluster,
     Member target)
 {
     /// <summary>
@@ -32,7 +33,7 @@ internal sealed class MemberRelayRoute(ConsoleCall call, JsonMethod method, byte
 
     public static async Task<JsonObject> CallAsync(ConsoleCall call)
     {
-        var method = JsonMethod.Find(call.Text("path"), call.Caller.IsReadOnly);
+        var method = JsonTranscodedGrpcMethod.Find(call.Text("path"), call.Caller.IsReadOnly);
         if (method.Grpc.Type != MethodType.Unary || method.Grpc.ServiceName != Maintenance.Descriptor.FullName)
         {
             throw new ArgumentException($"{method.Grpc.Name} cannot be sent to a chosen member");

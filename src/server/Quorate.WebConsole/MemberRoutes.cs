@@ -13,14 +13,14 @@ internal static class MemberRoutes
     public static async Task<JsonObject> ListAsync(ConsoleCall call)
     {
         ClusterObservation look = await EndpointClusterCheck.LookAsync(call.Client.Connection, call.Cancellation);
-        var statusMethod = JsonMethod.Find("/v3/maintenance/status", isReadOnly: true);
-        return VerdictJson.Of(look.Verdict, member => new JsonObject
+        var statusMethod = JsonTranscodedGrpcMethod.Find("/v3/maintenance/status", isReadOnly: true);
+        return HealthVerdictJson.Of(look.Verdict, member => new JsonObject
         {
             ["id"] = $"{member.Id:x}",
             ["decimal"] = $"{member.Id}",
             ["name"] = member.Name,
-            ["peerUrls"] = VerdictJson.Texts(member.PeerUrls),
-            ["clientUrls"] = VerdictJson.Texts(member.ClientUrls),
+            ["peerUrls"] = HealthVerdictJson.Texts(member.PeerUrls),
+            ["clientUrls"] = HealthVerdictJson.Texts(member.ClientUrls),
             ["isLearner"] = member.IsLearner,
             ["isLeader"] = member.IsLeader,
             ["zone"] = member.Zone,
@@ -41,7 +41,7 @@ internal static class MemberRoutes
         MemberInfo[] members = Sort((await ReadMembersAsync(call)).Members);
         IEnumerable<string> urls = members.Where(member => !member.IsLearner)
             .SelectMany(member => DialableUrls.Of(member.ClientUrls, member.PeerUrls));
-        return new JsonObject { ["command"] = VerdictJson.Texts(ReadNewcomer(call, members).JoinCommand(urls)) };
+        return new JsonObject { ["command"] = HealthVerdictJson.Texts(ReadNewcomer(call, members).JoinCommand(urls)) };
     }
 
     /// <summary>Adds a member, and returns a command line for it that Go etcd accepts too.</summary>
@@ -57,7 +57,7 @@ internal static class MemberRoutes
         MemberAddResponse added = await call.Client.CallAsync((calls, options) =>
             new Cluster.ClusterClient(calls).MemberAddAsync(request, options), isRead: false, call.Cancellation);
         var addition = new MemberAddition(MemberInfo.Of(added.Member), Sort(added.Members));
-        return new JsonObject { ["command"] = VerdictJson.Texts(newcomer.StartCommand(addition)) };
+        return new JsonObject { ["command"] = HealthVerdictJson.Texts(newcomer.StartCommand(addition)) };
     }
 
     public static async Task<JsonObject> ReplaceAsync(ConsoleCall call)
@@ -109,9 +109,9 @@ internal static class MemberRoutes
         public void Report(MemberChangeProgress value) => call.Report(new JsonObject
         {
             ["text"] = value.Text,
-            ["command"] = value.JoinUrls.Count > 0 ? VerdictJson.Texts(newcomer.JoinCommand(value.JoinUrls)) : null,
+            ["command"] = value.JoinUrls.Count > 0 ? HealthVerdictJson.Texts(newcomer.JoinCommand(value.JoinUrls)) : null,
             ["goCommand"] = value.Addition is { } addition && newcomer.PeerUrl.Length > 0
-                ? VerdictJson.Texts(newcomer.StartCommand(addition)) : null,
+                ? HealthVerdictJson.Texts(newcomer.StartCommand(addition)) : null,
         });
     }
 }

@@ -21,7 +21,7 @@ internal static class PrefixSizeRoute
         };
         SpaceTally.Check(request);
         SpaceResponse response = await SpaceUseReader.ReadAsync(call.Client, request, null, call.Cancellation);
-        var method = JsonMethod.Find("/v3/space/usage", call.Caller.IsReadOnly);
+        var method = JsonTranscodedGrpcMethod.Find("/v3/space/usage", call.Caller.IsReadOnly);
         return JsonNode.Parse(method.ToJson(response.ToByteArray()).Span)!.AsObject();
     }
 }

@@ -23,7 +23,7 @@ internal static class SessionRoute
             session["canLogIn"] = false;
             session["user"] = call.Client.Options.User ?? "";
             session["endpoints"] = string.Join(',', call.Client.Options.Endpoints);
-            session["flags"] = VerdictJson.Texts(flags);
+            session["flags"] = HealthVerdictJson.Texts(flags);
         }
 
         return session;

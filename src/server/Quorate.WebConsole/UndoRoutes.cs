@@ -29,11 +29,11 @@ internal static class UndoRoutes
             throw new ArgumentException($"Choose revisions from 1 to {head}, the earlier one first.");
         }
 
-        var planner = new UndoPlanner(live, UndoTarget.InHistory(live, revision, until, call.Cancellation));
+        var planner = new UndoPlanner(live, UndoTargetState.InHistory(live, revision, until, call.Cancellation));
         try
         {
             IReadOnlyList<string> obstacles = await SendPlanAsync(call, planner.PlanAsync(head, call.Cancellation));
-            return new JsonObject { ["obstacles"] = VerdictJson.Texts(obstacles) };
+            return new JsonObject { ["obstacles"] = HealthVerdictJson.Texts(obstacles) };
         }
         catch (EtcdCompactedException)
         {
@@ -89,7 +89,7 @@ internal static class UndoRoutes
             if (step.Writes)
             {
                 capacity.Add(step);
-                hasKubernetesObjects |= KubernetesObjects.Contain(step);
+                hasKubernetesObjects |= KubernetesKeys.Contain(step);
             }
 
             line.Add(step);
@@ -103,7 +103,7 @@ internal static class UndoRoutes
         await SendLineAsync();
         if (hasKubernetesObjects)
         {
-            return [KubernetesObjects.Warning, "Use the command at the bottom of the page."];
+            return [KubernetesKeys.Warning, "Use the command at the bottom of the page."];
         }
 
         IReadOnlyList<string> obstacles = await capacity.FindObstaclesAsync(call.Cancellation);

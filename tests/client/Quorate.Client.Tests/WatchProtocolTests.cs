@@ -220,7 +220,7 @@ public sealed class WatchProtocolTests : IAsyncLifetime
         DrivenWatches.Stream stream = await _watches.NextAsync();
         await Task.WhenAll(created, stream.AcceptAsync(10));
         _time.Advance(s_check / 2);
-        Assert.Equal([1], ProgressWatchIds.IdsOf((await stream.ReceiveAsync()).ProgressRequest));
+        Assert.Equal([1], ProgressRequestTargets.IdsOf((await stream.ReceiveAsync()).ProgressRequest));
     }
 
     [Fact]
@@ -236,9 +236,9 @@ public sealed class WatchProtocolTests : IAsyncLifetime
             await reader.RequestProgressAsync();
         }
 
-        Assert.Equal([1], ProgressWatchIds.IdsOf((await stream.ReceiveAsync()).ProgressRequest));
+        Assert.Equal([1], ProgressRequestTargets.IdsOf((await stream.ReceiveAsync()).ProgressRequest));
         await stream.SendAsync(new() { WatchId = -1 }, 20);
-        Assert.Equal([1, 2], ProgressWatchIds.IdsOf((await stream.ReceiveAsync()).ProgressRequest).Order());
+        Assert.Equal([1, 2], ProgressRequestTargets.IdsOf((await stream.ReceiveAsync()).ProgressRequest).Order());
         await stream.SendAsync(new() { WatchId = -1 }, 21);
         Assert.Equal(21, (await second.ReadAsync()).Header.Revision);
 

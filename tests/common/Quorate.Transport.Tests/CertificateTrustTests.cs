@@ -79,7 +79,8 @@ public sealed class CertificateTrustTests : IDisposable
         Assert.Null(trust.GetClientError([issued], chain: null));
 
         File.WriteAllText(path, other.ExportCertificatePem());
-        Assert.Equal(CertificateTrust.ErrorPrefix + PathBuilder.UnknownAuthority, trust.GetClientError([issued], chain: null));
+        Assert.Equal(CertificateTrust.ErrorPrefix + CertificatePathBuilder.UnknownAuthority,
+            trust.GetClientError([issued], chain: null));
         File.WriteAllText(path, ca.ExportCertificatePem());
         Assert.Null(trust.GetClientError([issued], chain: null));
         File.WriteAllText(path, "");
@@ -92,7 +93,7 @@ public sealed class CertificateTrustTests : IDisposable
     [Theory]
     [InlineData(true, 0, null)]
     [InlineData(true, 2, ParsedCertificate.Expired)]
-    [InlineData(false, 0, PathBuilder.UnknownAuthority)]
+    [InlineData(false, 0, CertificatePathBuilder.UnknownAuthority)]
     public void The_verdict_of_the_operating_system_is_reported_in_the_words_of_Go(bool isTrusted, int hours, string? error)
     {
         using X509Certificate2 ca = CreateCa(), issued = Issue();

@@ -15,7 +15,8 @@ public sealed class ConsoleServerTests
 
     [Fact]
     public void Every_path_of_the_gateway_has_its_method() => Assert.All(RpcMethod.All, route =>
-        Assert.All(route.Value.Paths, path => Assert.Equal(route.Key, JsonMethod.Find(path, isReadOnly: false).Grpc.FullName)));
+        Assert.All(route.Value.Paths, path =>
+            Assert.Equal(route.Key, JsonTranscodedGrpcMethod.Find(path, isReadOnly: false).Grpc.FullName)));
 
     [Fact]
     public Task Only_requests_with_the_token_from_the_own_origin_reach_the_cluster() => ServeAsync(false, async http =>

@@ -41,7 +41,7 @@ public sealed class RecoveryFromLogTests : IDisposable
     public async Task Recover_refuses_to_rebuild_the_database_of_a_restored_member(string damage)
     {
         await WriteAsync("old", keysBefore: 0);
-        using (var target = RestoreTarget.Claim($"{_folder}/new", wal: null))
+        using (var target = RestoreDirectories.Claim($"{_folder}/new", wal: null))
         {
             SnapshotRestore.Run($"{_folder}/old/member/snap/db", target,
                 NewCluster.Parse("default", PeerUrl, $"default={PeerUrl}", "", UtlContext.Log), 0, true, UtlContext.Log);

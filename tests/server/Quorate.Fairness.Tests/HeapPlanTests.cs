@@ -13,9 +13,10 @@ public sealed class HeapPlanTests
     public void All_parts_at_their_limits_fit_into_the_heap_together(long heap, double fullness)
     {
         var plan = new HeapPlan(() => heap * MiB);
-        long sum = Hold(plan, HeapPart.Keys, (long)(fullness * plan.DataLimit));
+        long sum = Hold(plan, HeapConsumer.Keys, (long)(fullness * plan.DataLimit));
 
-        foreach (HeapPart part in Enum.GetValues<HeapPart>().Where(part => part is >= HeapPart.Tokens and not HeapPart.Watchers))
+        foreach (HeapConsumer part in Enum.GetValues<HeapConsumer>()
+            .Where(part => part is >= HeapConsumer.Tokens and not HeapConsumer.Watchers))
         {
             sum += Hold(plan, part, plan.LimitOf(part));
         }
@@ -29,10 +30,11 @@ public sealed class HeapPlanTests
         var plan = new HeapPlan(() => 96 * MiB);
         long limit = plan.DataLimit;
 
-        Array.ForEach([HeapPart.Tokens, HeapPart.Connections, HeapPart.Calls], part => Hold(plan, part, plan.LimitOf(part)));
+        Array.ForEach([HeapConsumer.Tokens, HeapConsumer.Connections, HeapConsumer.Calls], part =>
+            Hold(plan, part, plan.LimitOf(part)));
         Assert.Equal((limit, 5), (plan.DataLimit, plan.ClientRoom / MiB));
 
-        Hold(plan, HeapPart.Keys, 10 * MiB);
+        Hold(plan, HeapConsumer.Keys, 10 * MiB);
         Assert.Equal(-4, plan.ClientRoom / MiB);
         plan.LoadingBytes = 10 * MiB;
         Assert.Equal(-14, plan.ClientRoom / MiB);
@@ -42,8 +44,8 @@ public sealed class HeapPlanTests
     public void The_memory_of_TLS_counts_against_the_container()
     {
         var plan = new HeapPlan(() => 96 * MiB, container: () => 128 * MiB) { NativeBytes = () => 50 * MiB };
-        Hold(plan, HeapPart.Connections, 30 * MiB);
-        Hold(plan, HeapPart.Keys, 20 * MiB);
+        Hold(plan, HeapConsumer.Connections, 30 * MiB);
+        Hold(plan, HeapConsumer.Keys, 20 * MiB);
 
         Assert.Equal(-3 * MiB / 2, plan.ClientRoom);
     }
@@ -53,7 +55,7 @@ public sealed class HeapPlanTests
     {
         HeapPlan whole = new(() => 3072 * MiB), planned = new(() => 3072 * MiB, memory: 128 * MiB);
 
-        Assert.Equal((whole.DataLimit, 16 * MiB), (planned.DataLimit, planned.LimitOf(HeapPart.Events)));
+        Assert.Equal((whole.DataLimit, 16 * MiB), (planned.DataLimit, planned.LimitOf(HeapConsumer.Events)));
     }
 
     [Fact]
@@ -63,13 +65,13 @@ public sealed class HeapPlanTests
         var accounts = new Accounts(FairScheduler.Shared, MemoryBudget.Within(plan, maxRequest: 2 * MiB));
         Assert.True(accounts.Create().CountCalls().TryAdd(20 * MiB));
 
-        Hold(plan, HeapPart.Keys, plan.DataLimit);
+        Hold(plan, HeapConsumer.Keys, plan.DataLimit);
 
         Assert.False(accounts.Create().CountCalls().TryAdd(MiB, accounts.Budget.StreamHeadroom));
         Assert.True(accounts.Create().CountCalls().TryAdd(2 * MiB, accounts.Budget.CallHeadroom));
     }
 
-    private static long Hold(HeapPlan plan, HeapPart part, long bytes)
+    private static long Hold(HeapPlan plan, HeapConsumer part, long bytes)
     {
         plan.Register(part, () => bytes);
         return bytes;

@@ -450,7 +450,7 @@ public sealed class CallMemoryTests : CallTestBase
         return compressed;
     }
 
-    private sealed class FailsInSecondFrame : GrpcMethod, IBody
+    private sealed class FailsInSecondFrame : GrpcMethod, IOutgoingBody
     {
         private int _frames;
 

@@ -60,7 +60,7 @@ internal sealed class Calls : CallObserver
             await Task.Delay(Timeout.Infinite, call.CancellationToken);
             return new PutRequest();
         }, this),
-        new StreamMethod<PutRequest, PutRequest>(Deaf, PutRequest.Parser.ParseFrom,
+        new StreamingGrpcMethod<PutRequest, PutRequest>(Deaf, PutRequest.Parser.ParseFrom,
             (_, _, call) => Task.Delay(Timeout.Infinite, call.CancellationToken), _ => 0, (_, _) => { }, this),
         new ProtobufUnaryMethod<RangeRequest, DeleteRangeResponse>(Wait, RangeRequest.Parser.ParseFrom, async (_, _) =>
         {
@@ -69,7 +69,8 @@ internal sealed class Calls : CallObserver
         }, this),
         new ProtobufUnaryMethod<PutRequest, PutRequest>(Fail, PutRequest.Parser.ParseFrom, (_, _) => throw new RpcException(
             new Status(StatusCode.Unknown, "no"), new Grpc.Core.Metadata { { "why-bin", [0xff, 0] }, { "who", "m3" } }), this),
-        new StreamMethod<PutRequest, DeleteRangeResponse>(Echo, PutRequest.Parser.ParseFrom, async (requests, responses, call) =>
+        new StreamingGrpcMethod<PutRequest, DeleteRangeResponse>(Echo, PutRequest.Parser.ParseFrom,
+            async (requests, responses, call) =>
         {
             while (await requests.MoveNext(call.CancellationToken))
             {

@@ -15,10 +15,10 @@ public sealed class StreamCostTests : CallTestBase
     public async Task Streams_beyond_the_limit_of_the_listener_are_refused_until_others_end_and_short_calls_pass()
     {
         List<string> lines = [];
-        ConnectionLimit = new ConnectionLimit("client", new ConnectionMemory(new HeapPlan(() => 0)), long.MaxValue,
+        ConnectionLimit = new ConnectionLimit("client", new ConnectionCapacity(new HeapPlan(() => 0)), long.MaxValue,
             new EtcdLog(LogLevel.Info, (_, message, _) => lines.Add(message)));
         await BeginAsync();
-        for (uint stream = 1; stream < 2 * ConnectionMemory.Least; stream += 2)
+        for (uint stream = 1; stream < 2 * ConnectionCapacity.Least; stream += 2)
         {
             await OpenAsync(stream, Deaf);
         }
@@ -32,7 +32,7 @@ public sealed class StreamCostTests : CallTestBase
         await PutAsync(3);
 
         await full.DisposeAsync();
-        for (uint stream = 5; stream < 4 * ConnectionMemory.Least; stream += 2)
+        for (uint stream = 5; stream < 4 * ConnectionCapacity.Least; stream += 2)
         {
             await CallAsync(stream, Echo, new PutRequest());
             Assert.Contains(StatusOk, await TrailersAsync(stream));
@@ -44,7 +44,7 @@ public sealed class StreamCostTests : CallTestBase
     {
         var isOurs = new AsyncLocal<bool> { Value = true };
         int throws = 0;
-        await BeginAsync(only: new StreamMethod<PutRequest, PutRequest>(Echo, PutRequest.Parser.ParseFrom,
+        await BeginAsync(only: new StreamingGrpcMethod<PutRequest, PutRequest>(Echo, PutRequest.Parser.ParseFrom,
             (requests, _, call) => requests.MoveNext(call.CancellationToken), _ => 0, (_, _) => { }, Service));
         await OpenAsync(1, Echo);
         await Eventually.HoldsAsync(() => Service.Running == 1);

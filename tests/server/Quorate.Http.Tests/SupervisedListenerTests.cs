@@ -74,7 +74,7 @@ public sealed class SupervisedListenerTests
     {
         var supervisor = new Supervisor(log: null, _time);
         supervisor.EndWith((_, error) => _failures.Add(error.Message));
-        var limit = new ConnectionLimit("test", new ConnectionMemory(new HeapPlan()), most: 1,
+        var limit = new ConnectionLimit("test", new ConnectionCapacity(new HeapPlan()), most: 1,
             new EtcdLog(LogLevel.Info, (_, message, _) => _lines.Add(message)));
         return new SupervisedListenerFactory(_port, limit, supervisor, _time)
         {

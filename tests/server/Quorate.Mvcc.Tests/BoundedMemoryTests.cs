@@ -71,7 +71,7 @@ public sealed class BoundedMemoryTests : IDisposable
     [MethodImpl(MethodImplOptions.NoInlining)]
     private WeakReference HistoryOf(ReadOnlySpan<byte> key)
     {
-        ReaderView reading = _store.Keyspace.BeginRead();
+        IndexAndRowsView reading = _store.Keyspace.BeginRead();
         reading.Rows.Release();
         return new WeakReference(reading.Root.Find(key)!.Value.Place.Holder);
     }

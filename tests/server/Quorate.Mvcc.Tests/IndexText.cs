@@ -10,8 +10,8 @@ internal static class IndexText
     public static string Of(Keyspace keyspace, Lessor leases)
     {
         var text = new StringBuilder($"{keyspace.Revision} {keyspace.CompactedRevision} {keyspace.KeyCount}");
-        ReaderView reading = keyspace.BeginRead();
-        foreach (KeyEntry entry in reading.Root.Range([], null))
+        IndexAndRowsView reading = keyspace.BeginRead();
+        foreach (FoundKey entry in reading.Root.Range([], null))
         {
             // Omit revisions that compaction removes. The text then does not depend on how far an interrupted compaction got.
             var revisions = new List<Revision>();

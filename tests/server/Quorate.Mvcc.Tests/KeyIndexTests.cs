@@ -114,7 +114,7 @@ public sealed class KeyIndexTests
 
         // The size includes a quarter that the rows may grow by when they become the index.
         Assert.InRange(loader.Size / 5 * 4, 0, (16 * Rows) + (260 * Keys));
-        KeyEntry entry = loader.Build().Published.Find(Bytes("7".PadLeft(200)))!.Value;
+        FoundKey entry = loader.Build().Published.Find(Bytes("7".PadLeft(200)))!.Value;
         List<Revision> revisions = [];
         entry.CopyRevisions(long.MaxValue, revisions, out long created, out long version);
         Assert.Equal(Enumerable.Range(0, 100).Select(round => 9L + (round * Keys)), revisions.Select(revision => revision.Main));

@@ -86,7 +86,7 @@ public sealed class KeysOnlyTests : IDisposable
             Action[] events =
             [
                 response.Plan, () => Write(random), () => _store.Compact(whole.Revision), Reload, _store.Backend.Commit,
-                () => time.Advance(StateReclaimer.Interval),
+                () => time.Advance(LongReadLimiter.Interval),
             ];
             random.Shuffle(events);
             Array.ForEach(events[random.Next(4)..], happen => happen());

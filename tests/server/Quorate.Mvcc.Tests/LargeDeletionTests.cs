@@ -63,7 +63,7 @@ public sealed class LargeDeletionTests : IDisposable
         WatchEvent[] events = [.. Enumerable.Range(0, 50_000)
             .Select(number => new WatchEvent(new Change(BitConverter.GetBytes(number), null, 0), number / 20_000))];
         EventList[] lists = [.. Enumerable.Range(1, 20).Select(_ => new EventList())];
-        CompactEventStore? pages = null;
+        SharedEventStorage? pages = null;
         long before = GC.GetAllocatedBytesForCurrentThread();
         for (int number = 0; number < events.Length; number++)
         {

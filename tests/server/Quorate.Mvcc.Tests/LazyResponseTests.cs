@@ -109,7 +109,7 @@ public sealed class LazyResponseTests : IDisposable
         Overwrite();
         Assert.Equal(2, _store.Backend.OpenReads);
 
-        _time.Advance(StateReclaimer.Interval);
+        _time.Advance(LongReadLimiter.Interval);
 
         Assert.Equal(1, _store.Backend.OpenReads);
         Assert.All(((RangeResponse)response.ToMessage()).Kvs, pair => Assert.Equal(500, pair.Value.Length));

@@ -29,7 +29,7 @@ public sealed class OldStateTests : IDisposable
         ReplaceAll('a');
     }
 
-    private StateReclaimer States => _store.Keyspace.OldStates;
+    private LongReadLimiter States => _store.Keyspace.OldStates;
 
     public void Dispose() => _store.Dispose();
 
@@ -178,7 +178,7 @@ public sealed class OldStateTests : IDisposable
     [MethodImpl(MethodImplOptions.NoInlining)]
     private WeakReference CurrentIndex()
     {
-        ReaderView reading = _store.Keyspace.BeginRead();
+        IndexAndRowsView reading = _store.Keyspace.BeginRead();
         reading.Rows.Release();
         return new WeakReference(reading.Root);
     }
@@ -208,9 +208,9 @@ public sealed class OldStateTests : IDisposable
 
     private void Pass(int seconds)
     {
-        for (TimeSpan passed = default; passed.TotalSeconds < seconds; passed += StateReclaimer.Interval)
+        for (TimeSpan passed = default; passed.TotalSeconds < seconds; passed += LongReadLimiter.Interval)
         {
-            _time.Advance(StateReclaimer.Interval);
+            _time.Advance(LongReadLimiter.Interval);
         }
     }
 }

@@ -100,7 +100,7 @@ public sealed class RangeTests
 
     private static long? KnownCount(TestStore store, long revision, string first, string end)
     {
-        ReaderView reading = store.Keyspace.BeginRead();
+        IndexAndRowsView reading = store.Keyspace.BeginRead();
         reading.Rows.Release();
         return reading.State.PageCounts.Find(revision, TestStore.Bytes(first).ToByteArray(), TestStore.Bytes(end).ToByteArray());
     }

@@ -24,7 +24,7 @@ public sealed class SizingRuleTests
     {
         var heap = new HeapPlan { PeerLimit = TestSize.Of(12, 64) << 20 };
         using var store = new TestStore(new SimulatedDisk(1).Mount(), "/db", heap: heap);
-        heap.Register(HeapPart.Leases, () => store.Leases.Bytes);
+        heap.Register(HeapConsumer.Leases, () => store.Leases.Bytes);
         long keys = heap.PeerLimit / (length + 60 + (35 * (revisions - 1)) + (hasLeases ? 250 + length + 90 : 0));
         double highest = 0;
 

@@ -150,7 +150,7 @@ public sealed class WatchFleetTests : IDisposable
     private int RowsVisited(SegmentIndexCache cache, string key, long from)
     {
         int rows = 0;
-        ReaderView reading = _store.Keyspace.BeginRead();
+        IndexAndRowsView reading = _store.Keyspace.BeginRead();
         var scan = new HistoryScan(cache, reading.Rows, 0, [new(Bytes(key).ToByteArray(), [])], (_, _, _, _) => ++rows > 0);
         Assert.Equal(reading.Revision, scan.Run(from, reading.Revision));
         reading.Rows.Release();

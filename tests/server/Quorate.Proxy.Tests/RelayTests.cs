@@ -130,7 +130,7 @@ public sealed class RelayTests : IAsyncDisposable
     [Fact]
     public async Task A_list_uses_the_wide_connection_unless_slow_clients_hold_all_windows()
     {
-        KV.KVClient keys = await StartAsync(mayRelay: true, budget: 8 * StreamWindows.Wide);
+        KV.KVClient keys = await StartAsync(mayRelay: true, budget: 8 * UpstreamWindowSizes.Wide);
         var list = new RangeRequest { RangeEnd = ByteString.CopyFromUtf8("z"), Limit = 1 << 20 };
         string narrow = await ConnectionOfAsync(new RangeRequest { CountOnly = true });
         Assert.NotEqual(narrow, await ConnectionOfAsync(list));
@@ -179,9 +179,9 @@ public sealed class RelayTests : IAsyncDisposable
     {
         FakeServer member = await FakeServer.StartAsync(_member);
         var side = new UpstreamSettings(new EtcdClientOptions { Endpoints = [member.Endpoint] });
-        EtcdClient client = side.CreateClient(StreamWindows.Narrow), wide = side.CreateClient(StreamWindows.Wide);
+        EtcdClient client = side.CreateClient(UpstreamWindowSizes.Narrow), wide = side.CreateClient(UpstreamWindowSizes.Wide);
         var accounts = new Accounts(budget);
-        var lane = new WideWindowPool(wide, accounts.Create());
+        var lane = new WideWindowConnectionPool(wide, accounts.Create());
         var methods = new GrpcMethodTable(method => new ProxyCallObserver(method, Budget, log: null));
         var cache = new RangeCache(new ProxyMetrics(), accounts.Create(), new FakeTimeProvider());
         EtcdClient keys = prefix.Length > 0 ? client.InNamespace(prefix) : client;

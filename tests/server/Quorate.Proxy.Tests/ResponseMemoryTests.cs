@@ -67,7 +67,7 @@ public sealed class ResponseMemoryTests
 
     /// <summary>As in the proxy, this must come before the first call of the process.</summary>
     [ModuleInitializer]
-    internal static void LimitWindows() => StreamWindows.LimitGrowth();
+    internal static void LimitWindows() => UpstreamWindowSizes.LimitGrowth();
 
     private static async Task ReadPrefixAsync(ResponseMemory memory, int size)
     {

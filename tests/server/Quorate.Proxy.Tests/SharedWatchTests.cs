@@ -248,7 +248,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     {
         await JoinAsync(id: 1);
         MemberStream named = await JoinAsync(id: 2, key: "named");
-        Send(ProgressWatchIds.RequestFor([2, 2, 99]));
+        Send(ProgressRequestTargets.RequestFor([2, 2, 99]));
         Assert.True(await named.Requests.MoveNext(_ending.Token));
 
         await named.Responses.WriteAsync(Progress(3));

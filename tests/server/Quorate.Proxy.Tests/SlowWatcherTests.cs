@@ -34,7 +34,8 @@ public sealed class SlowWatcherTests
         using var ending = new CancellationTokenSource(TimeSpan.FromMinutes(1));
         using var call = new SlowCall(accounts.Create(), ending.Token);
         var shared = new SharedWatches(new ProxyMetrics());
-        Task running = new WatchProxy(new Upstream(client, accounts), shared, new LeaderRequirement(client, accounts.Supervisor))
+        Task running = new WatchProxy(new Upstream(client, accounts), shared,
+            new RequireLeaderEnforcer(client, accounts.Supervisor))
             .Watch(call, call, call);
         await call.EventBegun.Task.WaitAsync(ending.Token);
 

@@ -116,7 +116,7 @@ internal static class CallFailure
         // The message of a TLS alert or an authentication error already names the cause. For other errors, look for a clearer
         // one.
         return cause is TlsAlertException or AuthenticationException ? cause.Message
-            : Causes(first).Select(LibraryErrorText.OfHttp2Connection).OfType<string>().FirstOrDefault(cause.Message);
+            : Causes(first).Select(LibraryErrorRewriter.OfHttp2Connection).OfType<string>().FirstOrDefault(cause.Message);
     }
 
     /// <summary>

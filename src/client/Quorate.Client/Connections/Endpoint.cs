@@ -7,7 +7,8 @@ namespace Quorate.Client.Connections;
 /// <param name="names">Checks, before a new connection is made, that DNS still has this address for the member.</param>
 /// <param name="changed">Called when a health check has ended, or a call has changed the state.</param>
 /// <param name="disposed">Cancelled when the client is disposed.</param>
-internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions options, AddressTracker names, Action<Endpoint> changed,
+internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions options, EndpointDnsTracker names,
+    Action<Endpoint> changed,
     CancellationToken disposed)
 {
     /// <summary>

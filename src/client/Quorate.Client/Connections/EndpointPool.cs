@@ -14,7 +14,7 @@ internal sealed class EndpointPool : IDisposable
 {
     private readonly EtcdClientOptions _options;
     private readonly ClientLog _log;
-    private readonly AddressTracker _book;
+    private readonly EndpointDnsTracker _book;
     private readonly CancellationTokenSource _disposed = new();
     private volatile Endpoint[] _endpoints = [];
     private volatile IReadOnlyList<string> _names;
@@ -28,7 +28,7 @@ internal sealed class EndpointPool : IDisposable
     public EndpointPool(EtcdClientOptions options, ClientLog log, EndpointResolver? resolver = null)
     {
         (_options, _log, _names) = (options, log, options.Endpoints);
-        _book = new AddressTracker(options, resolver ?? new EndpointResolver(options), log, Use,
+        _book = new EndpointDnsTracker(options, resolver ?? new EndpointResolver(options), log, Use,
             address => _endpoints.Any(each => each.Address == address && each.IsConnected));
         _book.Use(_names);
     }

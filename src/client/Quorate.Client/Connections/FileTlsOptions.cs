@@ -60,7 +60,8 @@ internal sealed class FileTlsOptions : SslClientAuthenticationOptions
     public static FileTlsOptions Read(string? authorityFile, string? certificateFile, string? keyFile, string? serverName,
         bool skipsVerification, string? alternativeName = null, SslProtocols versions = SslProtocols.Tls12 | SslProtocols.Tls13)
     {
-        CertificatePair? own = certificateFile is null ? null : new CertificatePair(certificateFile, keyFile ?? certificateFile);
+        CertificateKeyFiles? own = certificateFile is null ? null
+            : new CertificateKeyFiles(certificateFile, keyFile ?? certificateFile);
         CertificateTrust trust = CertificateTrust.FromFile(authorityFile);
         return new FileTlsOptions(new TlsClient(skipsVerification ? null : trust, own)
         {

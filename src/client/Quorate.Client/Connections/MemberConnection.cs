@@ -211,7 +211,7 @@ internal sealed class MemberConnection
 
         return GrpcChannel.ForAddress(_address.Uri, new GrpcChannelOptions
         {
-            HttpHandler = new DuplexRetryGuard(new ResponseByteMonitor(_options.WrapHandler?.Invoke(handler) ?? handler)),
+            HttpHandler = new DuplexRetryGuard(new ResponseActivityMonitor(_options.WrapHandler?.Invoke(handler) ?? handler)),
             DisposeHttpClient = true,
             MaxReceiveMessageSize = _options.MaxReceiveBytes,
             MaxSendMessageSize = _options.MaxSendBytes,

@@ -90,8 +90,8 @@ internal sealed class KeptLease : IDisposable
     public LocalLockQueue Turns { get; } = new();
 
     /// <summary>
-    /// The lock keys that this lease must not use again (see <c>UnusedLockKeys</c>), each with the prefix of its namespace. The
-    /// set only grows.
+    /// The lock keys that this lease must not use again (see <c>UnusedLockKeyCleaner</c>), each with the prefix of its namespace.
+    /// The set only grows.
     /// </summary>
     public ConcurrentDictionary<EtcdBytes, bool> RetiredKeys { get; } = new(concurrencyLevel: 1, capacity: 1);
 

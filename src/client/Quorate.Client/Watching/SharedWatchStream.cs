@@ -32,7 +32,7 @@ internal sealed class SharedWatchStream
     private static readonly TimeSpan s_step = TimeSpan.FromMilliseconds(500);
 
     private readonly WatchStreamPool _streams;
-    private readonly WatchRoute _route;
+    private readonly WatchEndpointAndToken _route;
     private readonly AsyncDuplexStreamingCall<WatchRequest, WatchResponse> _call;
     private readonly Channel<WatchRequest> _requests = Channel.CreateUnbounded<WatchRequest>(new() { SingleReader = true });
     private readonly Dictionary<long, ServerSideWatch> _confirmed = [];
@@ -60,7 +60,7 @@ internal sealed class SharedWatchStream
         (_streams, _route, _failures, Group, _retired) = (streams, first.Route, first.Failures, group, retired);
         _creations = new WatchCreateQueue(Send, Answer);
         _progress = new WatchProgressTracker(Time, Send);
-        _call = ResponseByteMonitor.Observe(first.Open, () => _isHeard = true);
+        _call = ResponseActivityMonitor.Observe(first.Open, () => _isHeard = true);
 
         // The stream outlives its first watch, so it must not keep that caller's context.
         using AsyncFlowControl unrelated = ExecutionContext.SuppressFlow();
@@ -315,7 +315,7 @@ internal sealed class SharedWatchStream
         {
             if (_creations.EchoesIds && !IsPaused)
             {
-                Send(ProgressWatchIds.RequestFor(_confirmed.Keys.Take(1)));
+                Send(ProgressRequestTargets.RequestFor(_confirmed.Keys.Take(1)));
             }
         }
     }
@@ -350,7 +350,7 @@ internal sealed class SharedWatchStream
         if (attempt < LastAttempt)
         {
             _streams.After(s_step, Time, () => Ask(attempt + 1));
-            Send(ProgressWatchIds.RequestFor([]));
+            Send(ProgressRequestTargets.RequestFor([]));
         }
         else if (!_creations.IsWaiting)
         {

@@ -80,7 +80,7 @@ internal sealed class WatchProgressTracker(TimeProvider time, Action<WatchReques
         {
             // Name the watches only if they are few. A long list would save Quorate's proxy little work, and would count against
             // nginx's limit on the request bytes of a stream.
-            send(ProgressWatchIds.RequestFor(_queued.Count <= 16 ? _queued.Select(watch => watch.Id) : []));
+            send(ProgressRequestTargets.RequestFor(_queued.Count <= 16 ? _queued.Select(watch => watch.Id) : []));
             _asked.UnionWith(_queued);
             _queued.Clear();
             _askedAt = time.GetTimestamp();

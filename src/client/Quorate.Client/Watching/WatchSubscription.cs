@@ -11,7 +11,7 @@ namespace Quorate.Client.Watching;
 /// the lock of <see cref="WatchStreamPool"/>.
 /// </summary>
 /// <param name="failures">The number of attempts of this watch that have failed in a row.</param>
-internal sealed class WatchSubscription(WatchStreamPool streams, WatchRoute route, WatchPurpose purpose, int failures)
+internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAndToken route, WatchPurpose purpose, int failures)
     : Interceptor, IClientStreamWriter<WatchRequest>, IAsyncStreamReader<WatchResponse>
 {
     /// <summary>
@@ -57,7 +57,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchRoute rout
     /// </summary>
     public static object CatchingUp { get; } = new();
 
-    public WatchRoute Route => route;
+    public WatchEndpointAndToken Route => route;
 
     public WatchPurpose Purpose => purpose;
 

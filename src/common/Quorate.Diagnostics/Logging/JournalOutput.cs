@@ -98,7 +98,7 @@ internal sealed class JournalOutput : ILogOutput
         catch (SocketException error) when (error.SocketErrorCode is SocketError.MessageSize
             or SocketError.NoBufferSpaceAvailable)
         {
-            MemfdSender.Send(_socket, message);
+            LargeJournalEntrySender.Send(_socket, message);
         }
     }
 }

@@ -44,14 +44,14 @@ internal sealed class Supervisor
 
     /// <summary>
     /// Creates the supervisor of a program that has no files to close before it exits. If an essential task fails, the process
-    /// ends at once; without a <c>ProcessGuard</c>, the failure is only logged.
+    /// ends at once; without a <c>ProcessWatchdog</c>, the failure is only logged.
     /// </summary>
     public static Supervisor ForProcess(EtcdLog log)
     {
         var supervisor = new Supervisor(log.Write, TimeProvider.System);
         supervisor.EndWith((task, error) =>
         {
-            ProcessGuard.Current?.Exit(task, error);
+            ProcessWatchdog.Current?.Exit(task, error);
             supervisor.Report(task, error);
         });
         return supervisor;
@@ -141,12 +141,12 @@ internal sealed class Supervisor
         {
             // Exit at once, unless the process belongs to a host and so has no guard. An orderly stop would need memory, and a
             // crash loses no acknowledged write.
-            ProcessGuard.Current?.Exit(name, error);
+            ProcessWatchdog.Current?.Exit(name, error);
         }
 
         if (Interlocked.CompareExchange(ref _failedTask, name, null) is null)
         {
-            ProcessGuard.Current?.ExpectExit(name);
+            ProcessWatchdog.Current?.ExpectExit(name);
             _error = error;
             Interlocked.MemoryBarrier();
             Notify();

@@ -17,7 +17,7 @@ public sealed class ClusterVerdict
         HasLeader = hasLeader;
         Voters = members.Count(member => !member.IsLearner);
         VotersUp = members.Count(member => member is { IsLearner: false, IsUp: true });
-        Concerns = ConcernFinder.Find(this, alarms ?? []);
+        Concerns = ClusterConcernFinder.Find(this, alarms ?? []);
     }
 
     public IReadOnlyList<MemberObservation> Members { get; }

@@ -11,7 +11,7 @@ namespace Quorate.Transport.Issuing;
 /// </summary>
 /// <param name="own">The self-signed certificate, any cross certificate, and the key.</param>
 /// <param name="previous">The CAs that are trusted until they are retired. Their keys are not kept.</param>
-internal sealed class CertificateAuthority(Credential own, X509Certificate2Collection previous)
+internal sealed class CertificateAuthority(CertificateWithKey own, X509Certificate2Collection previous)
 {
     /// <summary>
     /// Certificates are valid from this long before they are issued, so that hosts whose clocks are behind accept them.
@@ -43,14 +43,15 @@ internal sealed class CertificateAuthority(Credential own, X509Certificate2Colle
             chain.Add(signer.Sign(request, now, lifetime));
         }
 
-        return new CertificateAuthority(new Credential(chain, key.ExportPkcs8PrivateKeyPem() + "\n"), previous);
+        return new CertificateAuthority(new CertificateWithKey(chain, key.ExportPkcs8PrivateKeyPem() + "\n"), previous);
     }
 
     public static CertificateAuthority Read(SectionedPemFile file, string name) =>
-        new(file.Credential(name), file.Certificates($"previous-{name}", isOptional: true));
+        new(file.CertificateWithKey(name), file.Certificates($"previous-{name}", isOptional: true));
 
     public IEnumerable<(string Name, string Value)> ToSections(string name) =>
-        [($"previous-{name}", Credential.ToPem(previous)), (name, Credential.ToPem(own.Chain)), ($"{name}-key", own.Key)];
+        [($"previous-{name}", CertificateWithKey.ToPem(previous)), (name, CertificateWithKey.ToPem(own.Chain)),
+            ($"{name}-key", own.Key)];
 
     /// <summary>
     /// Returns this CA without trust in the previous ones. Servers keep sending the cross certificate, which does not make this
@@ -60,12 +61,13 @@ internal sealed class CertificateAuthority(Credential own, X509Certificate2Colle
     public CertificateAuthority WithoutPrevious() => new(own, []);
 
     /// <summary>Creates a key, and a certificate for it.</summary>
-    public Credential Issue(Identity identity, DateTimeOffset now, TimeSpan lifetime)
+    public CertificateWithKey Issue(Identity identity, DateTimeOffset now, TimeSpan lifetime)
     {
         using ECDsa key = CreateKey();
         X509Certificate2 issued = Sign(CreateRequest(identity.ToSubject(), key, identity.ToExtensions()), now, lifetime);
         bool sendsCross = previous.Count > 0 || identity.Hosts.Count > 0;
-        return new Credential(sendsCross ? [issued, .. own.Chain.Skip(1)] : [issued], key.ExportPkcs8PrivateKeyPem() + "\n");
+        return new CertificateWithKey(sendsCross ? [issued, .. own.Chain.Skip(1)] : [issued], key.ExportPkcs8PrivateKeyPem()
+            + "\n");
     }
 
     private static ECDsa CreateKey() => ECDsa.Create(ECCurve.NamedCurves.nistP256);

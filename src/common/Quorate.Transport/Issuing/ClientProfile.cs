@@ -26,11 +26,11 @@ internal sealed class ClientProfile(string path) : ICertificateSource
     public IOException? Error => _file.Error;
 
     /// <summary>Returns the content of a profile, with the private key.</summary>
-    public static string Export(IEnumerable<string> endpoints, CertificateAuthority issuer, Credential credential) =>
+    public static string Export(IEnumerable<string> endpoints, CertificateAuthority issuer, CertificateWithKey credential) =>
         SectionedPemFile.Write(Kind, "Credentials for an etcd cluster. Keep this file private. You may edit the endpoints.",
         [
-            (EndpointSection, string.Join(',', endpoints)), (CaSection, Credential.ToPem(issuer.Anchors.Certificates)),
-            (CertificateSection, Credential.ToPem(credential.Chain)), ($"{CertificateSection}-key", credential.Key),
+            (EndpointSection, string.Join(',', endpoints)), (CaSection, CertificateWithKey.ToPem(issuer.Anchors.Certificates)),
+            (CertificateSection, CertificateWithKey.ToPem(credential.Chain)), ($"{CertificateSection}-key", credential.Key),
         ]);
 
     public SslStreamCertificateContext Read() => _file.Read().Context;
@@ -38,7 +38,7 @@ internal sealed class ClientProfile(string path) : ICertificateSource
     private static Content Parse(SectionedPemFile file)
     {
         string[] endpoints = file.Text(EndpointSection).Split([',', ' ', '\t', '\n'], StringSplitOptions.RemoveEmptyEntries);
-        Credential credential = file.Credential(CertificateSection);
+        CertificateWithKey credential = file.CertificateWithKey(CertificateSection);
         return new Content(endpoints.Length > 0 ? endpoints : throw file.Damaged(EndpointSection),
             new TrustAnchors(file.Certificates(CaSection)),
             CertificateContexts.Create(credential.Chain, credential.Key, announced: null));

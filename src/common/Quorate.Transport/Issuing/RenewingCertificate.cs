@@ -42,7 +42,7 @@ internal sealed class RenewingCertificate(ReloadingFile<ClusterSecret> secret, F
             DateTimeOffset now = time.GetUtcNow();
             if (_issued is not { } last || last.Issuer != issuer || now < last.Time || now - last.Time >= lifetime / 3)
             {
-                Credential renewed = issuer.Issue(describe() with { HoldsSecret = true }, now, lifetime);
+                CertificateWithKey renewed = issuer.Issue(describe() with { HoldsSecret = true }, now, lifetime);
                 _issued = (issuer, now, CertificateContexts.Create(renewed.Chain, renewed.Key, issuer.Anchors.Announcement));
             }
 

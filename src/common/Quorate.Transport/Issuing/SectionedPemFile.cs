@@ -83,9 +83,9 @@ internal sealed class SectionedPemFile
     }
 
     /// <summary>Reads the certificates of a section, and their key from the section NAME-key.</summary>
-    public Credential Credential(string name)
+    public CertificateWithKey CertificateWithKey(string name)
     {
-        var credential = new Credential(Certificates(name), Text($"{name}-key") + "\n");
+        var credential = new CertificateWithKey(Certificates(name), Text($"{name}-key") + "\n");
         try
         {
             using var key = ECDsa.Create();

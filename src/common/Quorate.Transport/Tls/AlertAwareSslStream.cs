@@ -7,7 +7,7 @@ namespace Quorate.Transport.Tls;
 /// the server checks the certificate. The refusal then arrives with the first read, and HTTP clients hide its reason.
 /// </summary>
 internal sealed class AlertAwareSslStream(Stream connection, Action<string> refused)
-    : SslStream(new RefusalNoteStream(connection))
+    : SslStream(new CertRefusalDetectingStream(connection))
 {
     private static readonly TimeSpan s_noteTimeout = TimeSpan.FromSeconds(1);
 
@@ -21,13 +21,13 @@ internal sealed class AlertAwareSslStream(Stream connection, Action<string> refu
     /// <summary>
     /// Closes a connection after this client has refused the server's certificate. The server may have refused the client's too.
     /// To be able to report that, this first reads until the server closes, for at most a second, and checks whether the last
-    /// bytes were <c>RefusalNoteStream.Note</c>.
+    /// bytes were <c>CertRefusalDetectingStream.Note</c>.
     /// </summary>
     public async Task CloseRefusedAsync()
     {
         using var timeout = new CancellationTokenSource(s_noteTimeout);
         await InnerStream.CopyToAsync(Null, 256, timeout.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (InnerStream is RefusalNoteStream { IsRefused: true })
+        if (InnerStream is CertRefusalDetectingStream { IsRefused: true })
         {
             refused(TlsAlert.Describe(TlsAlert.BadCertificate));
         }
@@ -87,5 +87,5 @@ internal sealed class AlertAwareSslStream(Stream connection, Action<string> refu
     }
 
     private int? AlertOf(IOException error) => TlsAlert.CodeOf(error)
-        ?? (InnerStream is RefusalNoteStream { IsRefused: true } ? TlsAlert.BadCertificate : null);
+        ?? (InnerStream is CertRefusalDetectingStream { IsRefused: true } ? TlsAlert.BadCertificate : null);
 }

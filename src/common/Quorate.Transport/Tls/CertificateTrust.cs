@@ -57,7 +57,7 @@ internal sealed class CertificateTrust
     /// Whether an error from <see cref="GetServerError"/> says only that the certificate leads to no trusted CA. The host name
     /// has not been checked in that case.
     /// </summary>
-    public static bool IsUnknownAuthority(string error) => error == ErrorPrefix + PathBuilder.UnknownAuthority;
+    public static bool IsUnknownAuthority(string error) => error == ErrorPrefix + CertificatePathBuilder.UnknownAuthority;
 
     /// <summary>
     /// Returns the certificates that the other side has sent, its own first. In a validation callback, .NET passes the others in

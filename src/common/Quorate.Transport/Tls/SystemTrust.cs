@@ -47,7 +47,7 @@ internal static class SystemTrust
             X509ChainStatusFlags.RevocationStatusUnknown | X509ChainStatusFlags.OfflineRevocation;
         if (chain is not { ChainElements.Count: > 0 } || chain.ChainStatus.Any(each => (each.Status & Unknown) != 0))
         {
-            return PathBuilder.UnknownAuthority;
+            return CertificatePathBuilder.UnknownAuthority;
         }
 
         if (chain.ChainElements.SkipLast(1).Select(each => CertificateSignature.GetInsecureAlgorithm(each.Certificate))

@@ -67,7 +67,7 @@ internal sealed class TrustAnchors(X509Certificate2Collection certificates)
             return "certificate contains an unsupported type or size of public key";
         }
 
-        var builder = new PathBuilder(WithSubject, parsed[1..], usage, now);
+        var builder = new CertificatePathBuilder(WithSubject, parsed[1..], usage, now);
         if (builder.Build(parsed[0]) is { } error)
         {
             return error;

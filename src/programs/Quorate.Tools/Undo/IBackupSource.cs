@@ -13,7 +13,7 @@ internal interface IBackupSource
     /// select the same part of the backup again.
     /// </summary>
     /// <exception cref="OtherClusterException">The backup is of another cluster, and the flags do not allow that.</exception>
-    Task<(UndoTarget Target, string[] Flags)> FindTargetAsync(LivePrefixClient live, RequestedUndoTarget choice,
+    Task<(UndoTargetState Target, string[] Flags)> FindTargetAsync(LivePrefixClient live, RequestedUndoTarget choice,
         PlanOutput output,
         CancellationToken cancellation);
 }

@@ -14,7 +14,7 @@ internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, Le
     public static readonly Flag<bool> Yes = Flag.Boolean("yes",
         "Perform the planned writes without asking for confirmation; required if there is no terminal", 'y');
 
-    private readonly PlanCommandLines _commands = new(context);
+    private readonly SuggestedCommands _commands = new(context);
     private readonly PlanFile _plan = context.Flags.Get(Yes) && context.Flags.Get(DryRun)
         ? throw CommandException.BadArguments("give --yes or --dry-run, not both") : new();
 
@@ -78,9 +78,9 @@ internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, Le
 
         if (_plan.FirstKubernetesKey is { } key)
         {
-            Output.Say(_plan.KubernetesCount == _plan.Count ? KubernetesObjects.Warning
+            Output.Say(_plan.KubernetesCount == _plan.Count ? KubernetesKeys.Warning
                 : $"Keys that look like Kubernetes objects: {_plan.KubernetesCount} of {_plan.Count}, beginning with "
-                    + $"{ValueText.Of(key)}. {KubernetesObjects.Advice}");
+                    + $"{ValueText.Of(key)}. {KubernetesKeys.Advice}");
         }
 
         if (IsDryRun || (!IsUnattended && context.Terminal.Keyboard is null))

@@ -18,13 +18,13 @@ internal sealed record RequestedUndoTarget(RevisionOrTime Moment, long Until, Re
     /// report a revision is then an error, and not only a warning.
     /// </param>
     /// <exception cref="CommandException">The cluster has no such state.</exception>
-    public async Task<UndoTarget> FromClusterAsync(LivePrefixClient live, PlanOutput output, bool isUnattended,
+    public async Task<UndoTargetState> FromClusterAsync(LivePrefixClient live, PlanOutput output, bool isUnattended,
         CancellationToken cancellation)
     {
         long revision = Moment.Revision
             ?? await FindRevisionAsync(live, output, isUnattended, cancellation).ConfigureAwait(false);
         CheckRevisions(revision);
-        return UndoTarget.InHistory(live, revision, Until, cancellation);
+        return UndoTargetState.InHistory(live, revision, Until, cancellation);
     }
 
     /// <exception cref="CommandException">The revisions are out of order, or the cluster has not reached them.</exception>

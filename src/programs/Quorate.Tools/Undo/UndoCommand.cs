@@ -61,7 +61,7 @@ internal sealed class UndoCommand(PrefixCommandContext context)
     {
         var choice = new RequestedUndoTarget(_moment, _until, await live.ReadHeadAsync(cancellation).ConfigureAwait(false));
         PlanOutput output = runner.Output;
-        UndoTarget? target = null;
+        UndoTargetState? target = null;
         try
         {
             (target, string[] source) = context.Backup is { } backup
@@ -73,7 +73,7 @@ internal sealed class UndoCommand(PrefixCommandContext context)
             var planner = new UndoPlanner(live, target with { WritesWithoutTheirLease = _leases.Writes });
             await runner.PlanAsync(planner.PlanAsync(choice.Head.Revision, cancellation)).ConfigureAwait(false);
             output.EndPlan(("revision", target.Revision), ("untilRevision", until));
-            return new PlanCommandLines(context).Repeat("undo", [s_revision, s_time, s_until],
+            return new SuggestedCommands(context).Repeat("undo", [s_revision, s_time, s_until],
                 [.. source, $"--{s_revision.Name}={target.Revision}", $"--{s_until.Name}={until}"]);
         }
         catch (EtcdCompactedException)

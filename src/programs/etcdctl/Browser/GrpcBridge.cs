@@ -19,7 +19,7 @@ internal sealed class GrpcBridge(ClusterConnection client, bool isReadOnly)
         Stream output = http.Response.OutputStream;
         try
         {
-            var method = JsonMethod.Find(path, isReadOnly);
+            var method = JsonTranscodedGrpcMethod.Find(path, isReadOnly);
             byte[] request = method.ToRequest(await ConsoleRoutes.ReadAsync(http.Request.InputStream, MaxRequestBytes, stop));
             if (method.Grpc.Type != MethodType.Unary)
             {
@@ -50,7 +50,7 @@ internal sealed class GrpcBridge(ClusterConnection client, bool isReadOnly)
         using WebSocket socket = (await http.AcceptWebSocketAsync(null)).WebSocket;
         try
         {
-            var method = JsonMethod.Find(path, isReadOnly);
+            var method = JsonTranscodedGrpcMethod.Find(path, isReadOnly);
             using AsyncDuplexStreamingCall<byte[], byte[]> call = (await client.OpenAsync((calls, options) =>
                 calls.AsyncDuplexStreamingCall(method.Grpc, null, options), stop)).Stream;
             _ = ForwardRequestsAsync(socket, method, call, stop);
@@ -67,7 +67,7 @@ internal sealed class GrpcBridge(ClusterConnection client, bool isReadOnly)
         await socket.CloseOutputAsync(WebSocketCloseStatus.NormalClosure, null, stop);
     }
 
-    private static async Task ForwardRequestsAsync(WebSocket socket, JsonMethod method,
+    private static async Task ForwardRequestsAsync(WebSocket socket, JsonTranscodedGrpcMethod method,
         AsyncDuplexStreamingCall<byte[], byte[]> call, CancellationToken stop)
     {
         using (call)
@@ -80,7 +80,7 @@ internal sealed class GrpcBridge(ClusterConnection client, bool isReadOnly)
         }
     }
 
-    private async Task ReceiveAsync(JsonMethod method, byte[] request, Stream output, CancellationToken stop)
+    private async Task ReceiveAsync(JsonTranscodedGrpcMethod method, byte[] request, Stream output, CancellationToken stop)
     {
         for (bool mayRetry = true; ; mayRetry = false)
         {

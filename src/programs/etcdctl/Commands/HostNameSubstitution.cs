@@ -17,7 +17,7 @@ internal sealed class HostNameSubstitution
     /// </summary>
     private static readonly IPAddress s_ofOwnName = IPAddress.Parse("127.0.1.1");
 
-    public Func<string, Task<IPAddress[]>> Resolve { get; init; } = host => MemberAddresses.FindAsync(host, default);
+    public Func<string, Task<IPAddress[]>> Resolve { get; init; } = host => MemberHostResolver.FindAsync(host, default);
 
     /// <summary>
     /// Returns the URLs, sorted and without duplicates. An IP address in them is replaced by a host name from the given endpoints

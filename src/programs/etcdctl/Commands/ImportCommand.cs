@@ -65,7 +65,7 @@ internal static class ImportCommand
         }
 
         long revision = await PlanAsync(live, planner, runner, flags.Get(s_planRevision)).ConfigureAwait(false);
-        string repeat = new PlanCommandLines(context).Repeat("import", [s_planRevision, s_planDigest],
+        string repeat = new SuggestedCommands(context).Repeat("import", [s_planRevision, s_planDigest],
             [$"--{s_planRevision.Name}={revision}", $"--{s_planDigest.Name}={digest}"]);
         int code = await runner.ApplyAsync(live, repeat, default).ConfigureAwait(false);
         long changed = runner.Output.Planned(UndoAction.SkipChanged);

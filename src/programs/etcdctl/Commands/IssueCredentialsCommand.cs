@@ -22,7 +22,7 @@ internal sealed class IssueCredentialsCommand(CtlContext context, ClusterSecret 
 
     public static readonly TimeSpan DefaultLifetime = TimeSpan.FromDays(365);
     private static readonly Flag<TimeSpan> s_lifetime =
-        SecretCommands.Lifetime.WithDefault($"{DefaultLifetime.TotalHours}h").WithHelp("Lifetime of the certificates");
+        ClusterSecretCommands.Lifetime.WithDefault($"{DefaultLifetime.TotalHours}h").WithHelp("Lifetime of the certificates");
 
     public static readonly CtlCommand Command = new("cluster issue", "<name> [options]",
         "Issues a profile or PEM files from --cluster-secret, for a user, a JSON client, a gRPC proxy or a Go member",
@@ -34,12 +34,12 @@ internal sealed class IssueCredentialsCommand(CtlContext context, ClusterSecret 
 
     private readonly FlagSet _flags = context.Flags;
     private readonly DateTimeOffset _now = DateTimeOffset.UtcNow;
-    private readonly List<Credential> _issued = [];
+    private readonly List<CertificateWithKey> _issued = [];
 
     private string Kind => _flags.Get(s_for);
 
     /// <summary>Issues a certificate that does not outlive its CA.</summary>
-    public static Credential Issue(CertificateAuthority issuer, Identity identity, DateTimeOffset now, TimeSpan lifetime)
+    public static CertificateWithKey Issue(CertificateAuthority issuer, Identity identity, DateTimeOffset now, TimeSpan lifetime)
     {
         TimeSpan left = CertificateExpiry.Of(issuer.Certificate).End - now;
         return left > TimeSpan.Zero ? issuer.Issue(identity, now, TimeSpan.FromTicks(Math.Min(lifetime.Ticks, left.Ticks)))
@@ -124,15 +124,15 @@ internal sealed class IssueCredentialsCommand(CtlContext context, ClusterSecret 
 
     private (string Name, string Text)[] FilesOf(CertificateAuthority issuer, string caName, string ownName, Identity identity)
     {
-        Credential credential = Issue(issuer, identity);
+        CertificateWithKey credential = Issue(issuer, identity);
         return
         [
-            ($"{caName}.crt", Credential.ToPem(issuer.Anchors.Certificates)),
-            ($"{ownName}.crt", Credential.ToPem(credential.Chain)), ($"{ownName}.key", credential.Key),
+            ($"{caName}.crt", CertificateWithKey.ToPem(issuer.Anchors.Certificates)),
+            ($"{ownName}.crt", CertificateWithKey.ToPem(credential.Chain)), ($"{ownName}.key", credential.Key),
         ];
     }
 
-    private Credential Issue(CertificateAuthority issuer, Identity identity)
+    private CertificateWithKey Issue(CertificateAuthority issuer, Identity identity)
     {
         _issued.Add(Issue(issuer, identity, _now, _flags.Get(s_lifetime)));
         return _issued[^1];

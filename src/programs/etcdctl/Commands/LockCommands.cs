@@ -42,7 +42,8 @@ internal static class LockCommands
 
         using var signals = new SignalCancellation { SwallowsAll = true };
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
-        await using HeldClusterLock held = await HeldClusterLock.AcquireAsync(client, GoText.ToBytes(context.Arguments[0]), "",
+        await using HeldLockOrLeadership held =
+            await HeldLockOrLeadership.AcquireAsync(client, GoText.ToBytes(context.Arguments[0]), "",
             context.Flags.Get(s_ttl), RenewalOf(context), signals.Token).ConfigureAwait(false);
         if (context.Arguments.Count > 1)
         {
@@ -82,7 +83,7 @@ internal static class LockCommands
             return await ListenAsync(context, client, name, signals).ConfigureAwait(false);
         }
 
-        await using HeldClusterLock held = await HeldClusterLock.AcquireAsync(client, name,
+        await using HeldLockOrLeadership held = await HeldLockOrLeadership.AcquireAsync(client, name,
             GoText.ToBytes(context.Arguments[1]), 60, s_forWholeTtl, signals.Token).ConfigureAwait(false);
         RangeResponse response = await GetAsync(client, held.Key, signals.Token).ConfigureAwait(false);
         Print(context, response);
@@ -129,7 +130,7 @@ internal static class LockCommands
     /// Releases a lock or resigns from an election. If the user has ended the command by a signal, ignores an error.
     /// </summary>
     /// <returns>False if the key turns out to have been lost.</returns>
-    private static async Task<bool> ReleaseAsync(HeldClusterLock held, SignalCancellation signals)
+    private static async Task<bool> ReleaseAsync(HeldLockOrLeadership held, SignalCancellation signals)
     {
         try
         {
@@ -142,7 +143,7 @@ internal static class LockCommands
         }
     }
 
-    private static async Task HoldAsync(HeldClusterLock held, SignalCancellation signals, string lost)
+    private static async Task HoldAsync(HeldLockOrLeadership held, SignalCancellation signals, string lost)
     {
         using var either = CancellationTokenSource.CreateLinkedTokenSource(held.Lost, signals.Token);
         await Task.Delay(Timeout.Infinite, either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
@@ -156,7 +157,7 @@ internal static class LockCommands
     /// Runs the child command, releases the lock, and returns the child's exit code. If the lock is lost, it prints an error at
     /// once, and returns a failure even if the child succeeds.
     /// </summary>
-    private static async Task<int> RunLockedAsync(CtlContext context, HeldClusterLock held, SignalCancellation signals)
+    private static async Task<int> RunLockedAsync(CtlContext context, HeldLockOrLeadership held, SignalCancellation signals)
     {
         using var stop = new CancellationTokenSource();
         Task<int> command = ExecuteAsync(context, held, stop.Token);
@@ -179,7 +180,7 @@ internal static class LockCommands
     }
 
     /// <summary>Waits until the command ends or the lock is lost. It warns once if the lease may have expired.</summary>
-    private static async Task WatchLeaseAsync(Task command, HeldClusterLock held)
+    private static async Task WatchLeaseAsync(Task command, HeldLockOrLeadership held)
     {
         Task ended = command.WaitAsync(held.Lost);
         await held.WaitWhileRenewedAsync(ended).ConfigureAwait(false);
@@ -192,7 +193,7 @@ internal static class LockCommands
         await ended.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private static async Task<int> ExecuteAsync(CtlContext context, HeldClusterLock held, CancellationToken stop)
+    private static async Task<int> ExecuteAsync(CtlContext context, HeldLockOrLeadership held, CancellationToken stop)
     {
         // Do not override variables that the user has set.
         Dictionary<string, string> variables = new Dictionary<string, string>

@@ -114,9 +114,9 @@ internal static class MaintenanceCommands
 
     private static async Task<int> DefragAsync(CtlContext context)
     {
-        if (OfflineCommands.Includes(context.Command, context.Flags))
+        if (EtcdutlForwarder.Includes(context.Command, context.Flags))
         {
-            return await OfflineCommands.RunAsync(context).ConfigureAwait(false);
+            return await EtcdutlForwarder.RunAsync(context).ConfigureAwait(false);
         }
 
         bool failed = false;

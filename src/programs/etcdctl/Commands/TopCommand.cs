@@ -91,7 +91,7 @@ internal static class TopCommand
         TopReport report =
             await TopReport.ReadAsync(client, flags.Get(s_window), flags.Get(s_sort), cancellation).ConfigureAwait(false);
         (string by, TimeSpan window) = (flags.Get(s_by), flags.Get(s_window));
-        var load = new LoadView(report, by, isWide: context.Format == "table", context.IsHex);
+        var load = new TopLoadView(report, by, isWide: context.Format == "table", context.IsHex);
         TopView view = by switch
         {
             "prefix" or "key" when report.IsOwnOnly =>
@@ -99,8 +99,8 @@ internal static class TopCommand
             "prefix" => load.Of(report.ByPrefix((int)flags.Get(s_depth)), window),
             "key" => load.Of(report.ByKey(), window),
             "member" => load.Of(report.ByMember(), window),
-            "holder" => HeldResourceViews.OfHolders(report),
-            "call" => HeldResourceViews.OfCalls(report, context.IsHex),
+            "holder" => TopResourceViews.OfHolders(report),
+            "call" => TopResourceViews.OfCalls(report, context.IsHex),
             _ => load.Of(report.ByCaller(withHost: by == "caller"), window),
         };
         return new TopOutput(report, by, view, flags.Get(s_limit));

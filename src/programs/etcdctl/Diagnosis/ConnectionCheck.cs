@@ -56,7 +56,7 @@ internal static class ConnectionCheck
 
             (string? cause, bool hasCertificate) = await TryTlsAsync(place, target.ServerName, tls, limit.Token)
                 .ConfigureAwait(false);
-            string remedy = tls?.Client.Own is null or CertificatePair ? "the endpoint must begin with http://"
+            string remedy = tls?.Client.Own is null or CertificateKeyFiles ? "the endpoint must begin with http://"
                 : "a profile or a cluster secret needs a member with --cluster-secret";
             return cause is not null && !hasCertificate
                 && await AskPlainAsync(place, limit.Token).ConfigureAwait(false) is not null

@@ -31,7 +31,7 @@ internal sealed class TopOutput(TopReport report, string by, TopView view, int l
     {
         json.Name("by").Text(by);
         json.Always("seconds", report.Duration.TotalSeconds);
-        json.Name("total").Object(() => LoadView.WriteFigures(json, report.Total));
+        json.Name("total").Object(() => TopLoadView.WriteFigures(json, report.Total));
         json.Name("rows").Array(view.Rows.Take(limit), row => json.Object(() => row.WriteFields(json)));
         json.Name("notes").Array(Notes, json.Text);
     });

@@ -30,7 +30,7 @@ internal sealed class MemberProgressOutput(Printer printer) : IProgress<MemberCh
         string peers = string.Join(',', report.Addition?.Member.PeerUrls ?? []);
         string join =
             "\nStart the new member with an empty data directory. Add the flags of the others, such as TLS and compaction:\n\n"
-            + $"{ShellCommand.Format(new MemberStartCommand(name, peers).JoinCommand(report.JoinUrls))}\n";
+            + $"{ShellCommandText.Format(new MemberStartCommand(name, peers).JoinCommand(report.JoinUrls))}\n";
         return report.Addition is null ? join
             : $"{join}\nOr with these variables, which Go etcd also has:\n\n"
                 + $"{MemberOutput.Settings(report.Addition, name, peers, Quote)}\n";
@@ -40,7 +40,7 @@ internal sealed class MemberProgressOutput(Printer printer) : IProgress<MemberCh
     /// Puts a value in double quotes, as "member add" does. If it has a character that a shell would expand there, it gets the
     /// shell's own quoting instead.
     /// </summary>
-    private static string Quote(string text) => text.Any("$`!".Contains) ? ShellCommand.Quote(text) : GoText.Quote(text);
+    private static string Quote(string text) => text.Any("$`!".Contains) ? ShellCommandText.Quote(text) : GoText.Quote(text);
 
     private void Line(string text)
     {

@@ -42,7 +42,7 @@ internal static class BackupRestoreCommand
     {
         FlagSet flags = context.Flags;
         CheckArguments(context);
-        var request = new RestoreRequest
+        var request = new RequestedRestorePoint
         {
             History = flags.IsSet(s_history) ? flags.Get(s_history) : null,
             Revision = flags.Get(s_revision),
@@ -54,12 +54,13 @@ internal static class BackupRestoreCommand
         NewCluster cluster = SnapshotRestoreCommand.ReadCluster(flags);
         RestorePoint? point = flags.IsSet(s_point) ? null : RestorePoint.Find(catalog, request);
         RestorePlan plan = point is null
-            ? RestoreToken.Parse(flags.Get(s_point), catalog)
+            ? RestorePointToken.Parse(flags.Get(s_point), catalog)
             : BackupRestore.Plan(catalog, point, flags.Get(s_exact), cluster.Members.Count, TimeProvider.System,
                 leaseSeconds);
         string data = flags.Get(s_dataDir);
         BackupRestore.Result result;
-        using (var target = RestoreTarget.Claim(data, flags.IsSet(RestoreFlags.WalDir) ? flags.Get(RestoreFlags.WalDir) : null))
+        using (var target = RestoreDirectories.Claim(data, flags.IsSet(RestoreFlags.WalDir) ? flags.Get(RestoreFlags.WalDir)
+            : null))
         using (var progress = new ConsoleProgress(line => UtlContext.Log.Info(line)))
         {
             result = BackupRestore.Run(catalog, plan, target, cluster, progress.Show);

@@ -64,10 +64,10 @@ internal static class BackupRunCommand
         using var signals = new StopSignals(End);
         using IBackupStore store = BackupStoreFlags.OpenForWriting(flags, flags.Get(s_to));
         using IDisposable claim = BackupCatalog.Claim(store);
-        using var report = new StderrBackupReport();
+        using var report = new StderrBackupReporter();
         report.Prepare();
         ProcessMetrics.Register(report.Metrics);
-        ProcessGuard.Start(UtlContext.Log);
+        ProcessWatchdog.Start(UtlContext.Log);
         await using IAsyncDisposable? server = flags.Get(s_metricsAddr) is { Length: > 0 } address
             ? await MetricsServer.StartAsync(address, report.Metrics).ConfigureAwait(false) : null;
         await new BackupRunner(store, options, report).RunAsync(ended.Token).ConfigureAwait(false);

@@ -51,7 +51,7 @@ internal static class CheckCommand
         string[] obstacles = [.. TargetVersionCheck.FindObstacles(report, current, target)];
         string compatible = (current > s_newest ? s_newest : current).ToString(2);
         Console.Out.WriteLine(report.HasOldKeys && !report.HasIgnoredOldKeys
-            ? $"Quorate refuses it, because it has data of the v2 API: {V2Keys.Remedy}."
+            ? $"Quorate refuses it, because it has data of the v2 API: {V2DataDetector.Remedy}."
             : $"Quorate starts on it, with --compat-version {compatible} or later, and sees these members.");
         if (obstacles.Length == 0)
         {

@@ -9,9 +9,9 @@ namespace Quorate.Etcdutl.Commands;
 /// <summary>Runs "changes" and "undo". Unlike in etcdctl, they can also read a backup.</summary>
 internal static class PrefixCommands
 {
-    public static void ChangesFlags(FlagSet flags) => BackupSource.AddFlags(AddConnection(ChangesCommand.Flags(flags)));
+    public static void ChangesFlags(FlagSet flags) => BackupHistorySource.AddFlags(AddConnection(ChangesCommand.Flags(flags)));
 
-    public static void UndoFlags(FlagSet flags) => BackupSource.AddUndoFlags(AddConnection(UndoCommand.Flags(flags)));
+    public static void UndoFlags(FlagSet flags) => BackupHistorySource.AddUndoFlags(AddConnection(UndoCommand.Flags(flags)));
 
     public static int Run(UtlContext context, Func<PrefixCommandContext, Task<int>> command)
     {
@@ -23,7 +23,7 @@ internal static class PrefixCommands
     public static async Task<int> RunAsync(UtlContext context, CommandStreams terminal,
         Func<PrefixCommandContext, Task<int>> command)
     {
-        using var backup = BackupSource.Open(context.Flags);
+        using var backup = BackupHistorySource.Open(context.Flags);
         return await command(new PrefixCommandContext("etcdutl", context.Flags, context.Arguments, terminal,
             () => ConnectAsync(context.Flags))
         {

@@ -52,12 +52,12 @@ internal static class RecoverCommand
         var survivors = new SurvivingMembers(ReadAll(context, logs));
         var addresses = new PeerUrlChanges(context.Flags.Get(s_newPeerUrls), survivors);
         string output = context.Flags.Get(s_dataDir) is { Length: > 0 } given ? given
-            : RecoverySteps.Unused($"{survivors.Best.Path.TrimEnd('/')}-recovered");
+            : RecoveryShellCommands.Unused($"{survivors.Best.Path.TrimEnd('/')}-recovered");
         bool restarts = survivors.HasQuorum && addresses.IsEmpty;
         IReadOnlyList<string> answering = restarts || context.Flags.Get(s_skipPeerCheck) ? []
             : new RunningPeerFinder(() => ReadTls(context.Flags)).FindAnswering(survivors.AllMembers);
         Print(RecoveryFindings.Describe(survivors, answering, makesNewCluster: !restarts));
-        var steps = new RecoverySteps(survivors, addresses, output);
+        var steps = new RecoveryShellCommands(survivors, addresses, output);
         if (restarts)
         {
             if (context.Flags.Get(s_apply))
@@ -98,7 +98,7 @@ internal static class RecoverCommand
 
     private static TlsClient ReadTls(FlagSet flags)
     {
-        var settings = new ConnectionSettings
+        var settings = new ConnectionFlagValues
         {
             CaFile = PathOf(ConnectionFlags.CaCert),
             CertFile = PathOf(ConnectionFlags.Cert),
@@ -163,7 +163,8 @@ internal static class RecoverCommand
     }
 
     private static string RestoreCommand(string lost, string[] words) =>
-        "  " + ShellCommand.Format(["etcdutl", .. words, "--data-dir", RecoverySteps.Unused($"{lost.TrimEnd('/')}-recovered")]);
+        "  " + ShellCommandText.Format(["etcdutl", .. words, "--data-dir",
+            RecoveryShellCommands.Unused($"{lost.TrimEnd('/')}-recovered")]);
 
     private static bool HasDatabase(string path, TimeSpan timeout) =>
         new DatabaseInspector($"{path}/member/snap/db", timeout).HasData();
@@ -183,7 +184,7 @@ internal static class RecoverCommand
             : "\nAsk the running members with `etcdctl endpoint health`. Only if they have no quorum, stop them, "
                 + "and add their directories to:");
         string[] words = ["etcdutl", "recover", .. context.Arguments, .. flags, "--apply", "--data-dir", output];
-        Console.Out.WriteLine($"  {ShellCommand.Format(words)}");
+        Console.Out.WriteLine($"  {ShellCommandText.Format(words)}");
         if (!survivors.HasQuorum)
         {
             Console.Out.WriteLine("if the missing members will not come back. If one of them will, wait for it: "

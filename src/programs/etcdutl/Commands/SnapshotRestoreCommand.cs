@@ -40,7 +40,7 @@ internal static class SnapshotRestoreCommand
         string dataDirectory = flags.Get(RestoreFlags.DataDir) is { Length: > 0 } given ? given
             : $"{flags.Get(RestoreFlags.Name)}.etcd";
         string walDirectory = flags.Get(RestoreFlags.WalDir) is { Length: > 0 } wal ? wal : $"{dataDirectory}/member/wal";
-        using var target = RestoreTarget.Claim(dataDirectory, flags.IsSet(RestoreFlags.WalDir) ? walDirectory : null);
+        using var target = RestoreDirectories.Claim(dataDirectory, flags.IsSet(RestoreFlags.WalDir) ? walDirectory : null);
         (string, object?)[] places =
         [
             ("path", path), ("wal-dir", walDirectory), ("data-dir", dataDirectory), ("snap-dir", $"{dataDirectory}/member/snap"),

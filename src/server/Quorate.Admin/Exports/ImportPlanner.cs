@@ -73,7 +73,7 @@ internal sealed class ImportPlanner
     /// <param name="earlier">Keys that were changed after this revision are skipped; null to skip none.</param>
     public IAsyncEnumerable<UndoStep> PlanAsync(LivePrefixClient live, long head, long? earlier, CancellationToken cancellation)
     {
-        var target = new UndoTarget(0, ReadPairs().ToAsyncEnumerable())
+        var target = new UndoTargetState(0, ReadPairs().ToAsyncEnumerable())
         {
             AtEnd = earlier is { } revision ? live.ReadAsync(revision, mayAdvance: false, cancellation) : null,
             IsOfOtherCluster = true,

@@ -31,7 +31,7 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
 
     public string Sort => sort;
 
-    public HeldResourceReport Held => field ??= new HeldResourceReport(
+    public CallerResourceReport Held => field ??= new CallerResourceReport(
         [.. members.Where(each => each.Response is not null)
             .Select(each => (CallReportText.NameOf(each.Member), each.Response!.Held))]);
 

@@ -26,7 +26,7 @@ internal sealed class PlanFile : IDisposable
     public void Add(UndoStep step)
     {
         List<(long Created, long Offset)> deletions = _deletions;
-        if (KubernetesObjects.Contain(step))
+        if (KubernetesKeys.Contain(step))
         {
             KubernetesCount++;
             FirstKubernetesKey ??= step.Key;

@@ -90,7 +90,8 @@ internal sealed class UndoCapacityCheck(EtcdClient client, IReadOnlyList<LimitIn
         string unit = limit.Kind == LimitKind.Bytes ? "bytes" : "keys";
         return $"The prefix {GoText.Quote(limit.Subject.Wire.Span)} is limited to {limit.Max} {unit}, and needs {needed}. "
             + "Raise the limit at least that far:\n  "
-            + ShellCommand.Format("etcdctl", "limit", "set", "prefix", limit.Subject.Wire.ToStringUtf8(), $"--{unit}={needed}");
+            + ShellCommandText.Format("etcdctl", "limit", "set", "prefix", limit.Subject.Wire.ToStringUtf8(),
+                $"--{unit}={needed}");
     }
 
     /// <summary>
@@ -126,7 +127,7 @@ internal sealed class UndoCapacityCheck(EtcdClient client, IReadOnlyList<LimitIn
 
         public void Add(UndoStep step)
         {
-            if (step.Then is null && KubernetesObjects.Contain(step))
+            if (step.Then is null && KubernetesKeys.Contain(step))
             {
                 // The key of a Kubernetes object is deleted only after the puts, so it makes no room for them.
                 return;

@@ -5,7 +5,7 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Admin.Undo;
 
 /// <summary>Compares a prefix with an earlier state of it, key by key, and finds the steps that restore that state.</summary>
-internal sealed class UndoPlanner(LivePrefixClient live, UndoTarget target)
+internal sealed class UndoPlanner(LivePrefixClient live, UndoTargetState target)
 {
     private const int MaxKnownLeases = 100_000;
 

@@ -35,7 +35,7 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
         {
             // A Kubernetes object gets a transaction, and thus a revision, of its own. After an interruption, a watcher of
             // Kubernetes resumes behind the revision of its last event, and would miss any further object of that revision.
-            bool isAlone = KubernetesObjects.Contain(step);
+            bool isAlone = KubernetesKeys.Contain(step);
             if (isAlone || wasAlone || batch.Count >= _maxSteps || bytes + SizeOf(step) > _maxBytes)
             {
                 await WriteBatchAsync([.. batch], cancellation).ConfigureAwait(false);

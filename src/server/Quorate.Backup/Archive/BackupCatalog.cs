@@ -13,7 +13,7 @@ internal sealed class BackupCatalog
     private BackupCatalog(IBackupStore store)
     {
         Store = store;
-        All = [.. store.List(StoredNames.HistoryPrefix).Select(file => (Parts: file.Name.Split('/'), file.Length))
+        All = [.. store.List(StoredFileNames.HistoryPrefix).Select(file => (Parts: file.Name.Split('/'), file.Length))
             .Where(file => file.Parts.Length == 2 && FileNames.NumberOfHistory(file.Parts[0]) > 0)
             .GroupBy(file => file.Parts[0])
             .Select(group => (Name: group.Key, History: new BackupSeries(store, FileNames.NumberOfHistory(group.Key),

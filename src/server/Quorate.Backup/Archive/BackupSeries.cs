@@ -264,7 +264,7 @@ internal sealed class BackupSeries
         {
             position.CompleteUntil = record.Time;
             position.Term = Math.Max(position.Term, record.Followed?.Term ?? 0);
-            position.Sample = KeySampler.After(position.Sample, record.Changes?.Events ?? []);
+            position.Sample = ClusterFingerprint.After(position.Sample, record.Changes?.Events ?? []);
         }
 
         return (position, new BackupTime(position.CompleteUntil, position.CompleteUntil));

@@ -22,10 +22,11 @@ internal static class Readme
         """.ReplaceLineEndings("\n");
 
     /// <summary>Whether the store has an undamaged "README.txt", or an undamaged "README", as version 0.2.0 named it.</summary>
-    public static bool IsIn(IBackupStore store) => store.ListTop().Where(StoredNames.IsReadme).Any(name => IsWhole(store, name));
+    public static bool IsIn(IBackupStore store) =>
+        store.ListTop().Where(StoredFileNames.IsReadme).Any(name => IsWhole(store, name));
 
     public static IEnumerable<string> FindDamaged(IBackupStore store) =>
-        store.ListTop().Where(name => StoredNames.IsReadme(name) && !IsWhole(store, name));
+        store.ListTop().Where(name => StoredFileNames.IsReadme(name) && !IsWhole(store, name));
 
     /// <summary>
     /// Writes "README.txt" if it is missing, and removes "README", as version 0.2.0 named the file. That version refuses a folder
@@ -35,17 +36,17 @@ internal static class Readme
     public static void Write(IBackupStore store)
     {
         IReadOnlyList<string> names = store.ListTop();
-        if (!names.Contains(StoredNames.Readme))
+        if (!names.Contains(StoredFileNames.Readme))
         {
-            using AtomicFileWriter file = store.Create(StoredNames.Readme);
+            using AtomicFileWriter file = store.Create(StoredFileNames.Readme);
             file.Write(Encoding.UTF8.GetBytes(Text));
             file.Complete();
         }
 
-        if (names.Contains(StoredNames.OldReadme))
+        if (names.Contains(StoredFileNames.OldReadme))
         {
             // Ignore a failure, so that the backup also works in a store that forbids deletions.
-            FolderOperations.TryCleanUp(() => store.Delete(StoredNames.OldReadme));
+            FolderOperations.TryCleanUp(() => store.Delete(StoredFileNames.OldReadme));
         }
     }
 

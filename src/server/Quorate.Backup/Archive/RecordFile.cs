@@ -10,7 +10,7 @@ namespace Quorate.Backup.Archive;
 internal static class RecordFile
 {
     /// <summary>
-    /// A record above this size in bytes is read by <c>RecordOutlineReader</c>, which skips its users and roles, if the caller
+    /// A record above this size in bytes is read by <c>AccountSkippingReader</c>, which skips its users and roles, if the caller
     /// does not need them. A smaller record is quicker to parse whole.
     /// </summary>
     private const int LargeRecord = 1 << 16;
@@ -54,7 +54,7 @@ internal static class RecordFile
     /// caller must not rely on any record before the enumeration has ended.
     /// </summary>
     /// <param name="needsAccounts">
-    /// Whether the caller needs users and roles. If false, <see cref="RecordOutlineReader"/> leaves them out of large records.
+    /// Whether the caller needs users and roles. If false, <see cref="AccountSkippingReader"/> leaves them out of large records.
     /// </param>
     /// <exception cref="DamagedBackupException">The file is not what was written.</exception>
     /// <exception cref="BackupException">
@@ -75,7 +75,7 @@ internal static class RecordFile
             int size = count == sizeof(int) ? BinaryPrimitives.ReadInt32LittleEndian(buffer) : -1;
             Record record = size switch
             {
-                > LargeRecord when !needsAccounts => RecordOutlineReader.Read(content, size) is { } outline ? Parse(outline)
+                > LargeRecord when !needsAccounts => AccountSkippingReader.Read(content, size) is { } outline ? Parse(outline)
                     : null,
                 >= 0 when Fill(content, ref buffer, size) => Parse(buffer.AsSpan(0, size)),
                 _ => null,

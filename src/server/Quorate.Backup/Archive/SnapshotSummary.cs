@@ -8,8 +8,8 @@ using Quorate.Storage.Schema;
 namespace Quorate.Backup.Archive;
 
 /// <summary>
-/// The revision of a snapshot, and a sample of the keys that were changed last in it (see <c>KeySampler</c>). A backup needs them
-/// in order to join the snapshot to the changes after it.
+/// The revision of a snapshot, and a sample of the keys that were changed last in it (see <c>ClusterFingerprint</c>). A backup
+/// needs them in order to join the snapshot to the changes after it.
 /// </summary>
 internal sealed record SnapshotSummary(long Revision, Sample Sample)
 {
@@ -110,10 +110,11 @@ internal sealed record SnapshotSummary(long Revision, Sample Sample)
         var sample = new Sample();
         BoltCursor? rows = transaction.Bucket(Buckets.Key)?.Cursor();
         int left = SampledRows;
-        for (bool more = rows?.Last() ?? false; more && sample.Keys.Count < KeySampler.Size && left-- > 0; more = rows.Previous())
+        for (bool more = rows?.Last() ?? false; more && sample.Keys.Count < ClusterFingerprint.Size
+            && left-- > 0; more = rows.Previous())
         {
             KeyValue pair = KeyValue.Parser.ParseFrom(rows!.Value);
-            KeySampler.AddOlder(sample, pair.Key, RevisionKey.Decode(rows.Key).IsTombstone ? null : pair);
+            ClusterFingerprint.AddOlder(sample, pair.Key, RevisionKey.Decode(rows.Key).IsTombstone ? null : pair);
         }
 
         return sample;

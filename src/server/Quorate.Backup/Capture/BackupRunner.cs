@@ -16,7 +16,7 @@ namespace Quorate.Backup.Capture;
 /// </param>
 internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options, BackupReporter report)
 {
-    private readonly FailureLog _failures = new(report);
+    private readonly DeduplicatingFailureLog _failures = new(report);
     private OpenSeries? _open;
     private string? _lost;
     private bool _hasConnected;
@@ -140,8 +140,9 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
         ReportState(catalog);
         BackupTime asked = run.Clock.Now;
         ResponseHeader head = await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
-        SeriesContinuation found = await SeriesContinuation.FindAsync(series, source, head, cancellation).ConfigureAwait(false);
-        found = found.Position is not null && _lost is not null ? new SeriesContinuation(null, _lost) : found;
+        SeriesResumeDecision found =
+            await SeriesResumeDecision.FindAsync(series, source, head, cancellation).ConfigureAwait(false);
+        found = found.Position is not null && _lost is not null ? new SeriesResumeDecision(null, _lost) : found;
         if (found.Position is not { } position)
         {
             long keys = await source.CountKeysAsync(head.Revision, cancellation).ConfigureAwait(false);
@@ -166,7 +167,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
         using WatchReader watch = await source.WatchAsync(series.End.Revision, cancellation).ConfigureAwait(false);
         BackupTime asked = run.Clock.Now;
         ResponseHeader head = await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
-        if (await SeriesContinuation.FindAsync(series, source, head, cancellation).ConfigureAwait(false)
+        if (await SeriesResumeDecision.FindAsync(series, source, head, cancellation).ConfigureAwait(false)
             is not { Position: { } end })
         {
             return;
@@ -174,7 +175,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
 
         BackupTime now = run.Clock.Now;
         using var writer = new SegmentWriter(store, series.Head, end, series.Number, now);
-        await using var jobs = new SnapshotJobRunner(run, member, series, writer, head.Revision);
+        await using var jobs = new DatabaseScanJobRunner(run, member, series, writer, head.Revision);
         _failures.Reset();
         report.IsConnected.Set(1);
         report.Info("following the cluster", ("endpoint", source.Endpoint), ("cluster-id", head.ClusterId.ToString("x")),
@@ -187,7 +188,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
     /// <summary>
     /// Starts a new series at the cluster's current revision, by writing its first segment, which has no changes.
     /// </summary>
-    private void Begin(BackupCatalog catalog, SeriesContinuation why, ResponseHeader head, long keys, BackupTime asked)
+    private void Begin(BackupCatalog catalog, SeriesResumeDecision why, ResponseHeader head, long keys, BackupTime asked)
     {
         string name = FileNames.OfHistory((catalog.All.LastOrDefault()?.Number ?? 0) + 1);
         string? inherited = catalog.Histories is [.., var before] ? catalog.WhyUnexpected(before) : null;

@@ -10,7 +10,7 @@ namespace Quorate.Backup.Capture;
 /// Watches one member, and appends the changes that it reports to a series, until something fails or the backup is cancelled.
 /// </summary>
 internal sealed class ChangeFollower(BackupRunContext run, SourceMember source, OpenSeries series, SegmentWriter writer,
-    SnapshotJobRunner jobs, LagTracker backlog)
+    DatabaseScanJobRunner jobs, LagTracker backlog)
 {
     /// <summary>
     /// If nothing changes, an empty segment is still saved after about this many save intervals, or after <c>LongestQuiet</c>

@@ -32,7 +32,7 @@ internal sealed record ClosedSegment(Segment Segment, Position End, long Changes
         string name = $"{history}/{Segment.Name}";
         try
         {
-            if (isRetry && StoredNames.TryOpen(store, name) is { } stored
+            if (isRetry && StoredFileNames.TryOpen(store, name) is { } stored
                 && End.Equals(RecordFile.Read(stored, store.PathOf(name), needsAccounts: false).LastOrDefault()?.Position))
             {
                 return;

@@ -95,7 +95,7 @@ internal sealed class SegmentQueue(IBackupStore store, BackupRunOptions options,
 
     private async Task WriteAsync(string series, ClosedSegment segment)
     {
-        var failures = new FailureLog(report);
+        var failures = new DeduplicatingFailureLog(report);
         for (TimeSpan pause = TimeSpan.Zero; ;)
         {
             (bool wasCompleted, long began) = (_completed.Task.IsCompleted, options.Time.GetTimestamp());

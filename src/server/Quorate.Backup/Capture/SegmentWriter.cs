@@ -164,7 +164,7 @@ internal sealed class SegmentWriter(IBackupStore store, FileHead head, Position 
     private void Write(ArraySegment<Event> events, BackupTime now, long notBefore)
     {
         Append(new Record { Changes = new Changes { Events = { events }, NotBefore = notBefore } }, now);
-        _sample = KeySampler.After(IsWhole ? position.Sample : _sample, events);
+        _sample = ClusterFingerprint.After(IsWhole ? position.Sample : _sample, events);
         _partialChanges += events.Count;
     }
 

@@ -41,7 +41,7 @@ internal sealed class SourceMember(EtcdClientOptions options) : IAsyncDisposable
     {
         RangeResponse[] answers = await Task.WhenAll(sample.Keys.Select(sampled =>
             ReadAsync(new RangeRequest { Key = sampled.Key, Revision = revision }, cancellation))).ConfigureAwait(false);
-        return answers.Select(answer => KeySampler.Digest(answer.Kvs.FirstOrDefault()))
+        return answers.Select(answer => ClusterFingerprint.Digest(answer.Kvs.FirstOrDefault()))
                 .SequenceEqual(sample.Keys.Select(sampled => sampled.Digest))
             && (!sample.HasCount || sample.Count == await CountKeysAsync(revision, cancellation).ConfigureAwait(false));
     }

@@ -42,12 +42,13 @@ internal static class DataDirectoryReader
         try
         {
             DirectoryReport report = DirectoryReport.ReadOrSalvage(files, path, wal);
-            return report is { Damage: not null, DatabaseIndex: 0 } ? WalOnlyReader.Read(path, wal, "it is empty") ?? report
+            return report is { Damage: not null, DatabaseIndex: 0 } ? FullHistoryWalReader.Read(path, wal, "it is empty")
+                ?? report
                 : report;
         }
         catch (Exception error) when (error is BoltException or FileNotFoundException)
         {
-            return WalOnlyReader.Read(path, wal, error.Message)
+            return FullHistoryWalReader.Read(path, wal, error.Message)
                 ?? throw new StorageException($"{error.Message}; the log is damaged too");
         }
     }

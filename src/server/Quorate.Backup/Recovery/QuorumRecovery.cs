@@ -36,7 +36,7 @@ internal static class QuorumRecovery
     /// <param name="log">The member's WAL directory.</param>
     public static void Apply(DirectoryReport best, string log, string output, IReadOnlyList<string> peerUrls)
     {
-        using var target = RestoreTarget.Claim(output, wal: null);
+        using var target = RestoreDirectories.Claim(output, wal: null);
         if (best.DatabaseLoss is null)
         {
             CopyFiles(best, log, target);
@@ -50,7 +50,7 @@ internal static class QuorumRecovery
         target.Complete();
     }
 
-    private static void CopyFiles(DirectoryReport best, string log, RestoreTarget target)
+    private static void CopyFiles(DirectoryReport best, string log, RestoreDirectories target)
     {
         Copy([best.DatabasePath], target.SnapshotDirectory, _ => "db");
         if (!best.NeedsNewLog)
@@ -64,7 +64,7 @@ internal static class QuorumRecovery
     /// Writes the files for a member whose database is lost: an empty database, and a log with all entries but no snapshot
     /// records. At its start, the member then rebuilds the database by applying every entry.
     /// </summary>
-    private static void WriteForReplay(DirectoryReport best, RestoreTarget target)
+    private static void WriteForReplay(DirectoryReport best, RestoreDirectories target)
     {
         const int EntriesInWrite = 256;
         LocalFileSystem files = LocalFileSystem.Instance;

@@ -104,7 +104,7 @@ internal sealed class SurvivingMembers
     /// directory has a later term and knows the member as started.
     /// </summary>
     public bool WasWiped(DirectoryReport report) => report.LastTerm <= 1
-        && Reports.Any(other => other.Cluster.StatusOf(report.MemberId) == MembershipStatus.Started && other.LastTerm > 1);
+        && Reports.Any(other => other.Cluster.StatusOf(report.MemberId) == MemberIdStatus.Started && other.LastTerm > 1);
 
     public bool IsPresent(ulong id) => Whole.Any(report => report.MemberId == id);
 

@@ -60,7 +60,7 @@ internal static class BackupRestore
             throw new BackupException($"the backup has followed a restored cluster since {series.Name}, so this member "
                 + "might get another revision than the others.\nIf other members of the new cluster were restored already, use "
                 + "the --point that the first of them printed.\nIf this is the first, restore each member with "
-                + $"--point {RestoreToken.Of(plan, series)}{string.Concat(point.Notes.Select(note => $"\n{note}"))}");
+                + $"--point {RestorePointToken.Of(plan, series)}{string.Concat(point.Notes.Select(note => $"\n{note}"))}");
         }
 
         return plan;
@@ -69,7 +69,7 @@ internal static class BackupRestore
     /// <summary>Writes the files of a member into the target's staging directory, and then moves them into place.</summary>
     /// <exception cref="BackupException">The plan needs files that have expired.</exception>
     /// <exception cref="DamagedBackupException">No base snapshot or not all changes can be read.</exception>
-    public static Result Run(BackupCatalog catalog, RestorePlan plan, RestoreTarget target, NewCluster cluster,
+    public static Result Run(BackupCatalog catalog, RestorePlan plan, RestoreDirectories target, NewCluster cluster,
         ProgressCallback progress)
     {
         BackupSeries series = catalog.Find(FileNames.OfHistory(plan.History)).Until(plan.LastSegment);
@@ -124,7 +124,7 @@ internal static class BackupRestore
         target.Complete();
         progress("");
         string token =
-            RestoreToken.Of(new RestorePlan(plan) { BaseRevision = start.Revision, BaseSegment = start.Number }, series);
+            RestorePointToken.Of(new RestorePlan(plan) { BaseRevision = start.Revision, BaseSegment = start.Number }, series);
         return new Result(start.Revision, time, token, notes, metadata.AreAccountsUncertain, metadata.GuessedLeases);
     }
 
@@ -137,7 +137,7 @@ internal static class BackupRestore
     /// snapshot.
     /// </param>
     /// <param name="Token">
-    /// The text with which the other members are restored to the same state; see <see cref="RestoreToken"/>.
+    /// The text with which the other members are restored to the same state; see <see cref="RestorePointToken"/>.
     /// </param>
     /// <param name="Notes">Messages for the operator. They also describe what the next two parameters report.</param>
     /// <param name="AreAccountsUncertain">

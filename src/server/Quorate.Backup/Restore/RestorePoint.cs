@@ -22,7 +22,7 @@ internal sealed record RestorePoint(BackupSeries History, long Revision, long St
     /// <exception cref="DamagedBackupException">
     /// A segment that is needed to find the requested time is missing or damaged.
     /// </exception>
-    public static RestorePoint Find(BackupCatalog catalog, RestoreRequest request)
+    public static RestorePoint Find(BackupCatalog catalog, RequestedRestorePoint request)
     {
         IReadOnlyList<BackupSeries> histories = request.History is { } name ? [catalog.Find(name)] : catalog.Restorable;
         if (histories.Count == 0)

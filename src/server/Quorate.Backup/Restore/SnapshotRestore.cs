@@ -27,7 +27,7 @@ internal static class SnapshotRestore
     /// <param name="bump">The number to add to the snapshot's revision; 0 to raise neither it nor the term.</param>
     /// <param name="skipsCheck">Whether to accept a file whose hash is missing or wrong.</param>
     /// <exception cref="BackupException">The file is missing or damaged, or the bump is too large.</exception>
-    public static void Run(string path, RestoreTarget target, NewCluster cluster, long bump, bool skipsCheck, EtcdLog log)
+    public static void Run(string path, RestoreDirectories target, NewCluster cluster, long bump, bool skipsCheck, EtcdLog log)
     {
         CopyDatabase(path, target.SnapshotDirectory, skipsCheck);
         try

@@ -9,11 +9,11 @@ internal sealed class CompressedStore(IBackupStore inner, bool compresses) : IBa
 
     public string? ScratchFolder => inner.ScratchFolder;
 
-    public IReadOnlyList<StoredFile> List(string prefix) => StoredNames.List(inner, prefix, Suffix);
+    public IReadOnlyList<StoredFile> List(string prefix) => StoredFileNames.List(inner, prefix, Suffix);
 
-    public IReadOnlyList<string> ListTop() => StoredNames.ListTop(inner, Suffix);
+    public IReadOnlyList<string> ListTop() => StoredFileNames.ListTop(inner, Suffix);
 
-    public Stream Open(string name) => StoredNames.TryOpen(inner, name + Suffix) is { } compressed
+    public Stream Open(string name) => StoredFileNames.TryOpen(inner, name + Suffix) is { } compressed
         ? new GzipReader(compressed, inner.PathOf(name + Suffix))
         : inner.Open(name);
 
@@ -21,8 +21,8 @@ internal sealed class CompressedStore(IBackupStore inner, bool compresses) : IBa
 
     public AtomicFileWriter Create(string name)
     {
-        bool isCompressed = compresses && !StoredNames.IsReadme(name);
-        using Stream? otherKind = StoredNames.TryOpen(inner, isCompressed ? name : name + Suffix);
+        bool isCompressed = compresses && !StoredFileNames.IsReadme(name);
+        using Stream? otherKind = StoredFileNames.TryOpen(inner, isCompressed ? name : name + Suffix);
         if (otherKind is not null)
         {
             throw AtomicFileWriter.NameIsTaken(inner.PathOf(name));

@@ -24,15 +24,15 @@ internal sealed class EncryptedStore(IBackupStore inner, EncryptionKey? key) : I
     public IReadOnlyList<StoredFile> List(string prefix)
     {
         IReadOnlyList<StoredFile> files = inner.List(prefix);
-        CheckKey(prefix == StoredNames.HistoryPrefix ? files : null);
-        return StoredNames.WithoutSuffix(files, prefix, Suffix);
+        CheckKey(prefix == StoredFileNames.HistoryPrefix ? files : null);
+        return StoredFileNames.WithoutSuffix(files, prefix, Suffix);
     }
 
-    public IReadOnlyList<string> ListTop() => StoredNames.ListTop(inner, Suffix);
+    public IReadOnlyList<string> ListTop() => StoredFileNames.ListTop(inner, Suffix);
 
     public Stream Open(string name)
     {
-        if (StoredNames.IsReadme(name))
+        if (StoredFileNames.IsReadme(name))
         {
             return inner.Open(name);
         }
@@ -43,7 +43,7 @@ internal sealed class EncryptedStore(IBackupStore inner, EncryptionKey? key) : I
             return inner.Open(name);
         }
 
-        if (StoredNames.TryOpen(inner, name + Suffix) is { } file)
+        if (StoredFileNames.TryOpen(inner, name + Suffix) is { } file)
         {
             return new DecryptingReader(file, key, name, inner.PathOf(name + Suffix));
         }
@@ -70,11 +70,11 @@ internal sealed class EncryptedStore(IBackupStore inner, EncryptionKey? key) : I
         }
     }
 
-    public AtomicFileWriter Create(string name) => key is null || StoredNames.IsReadme(name)
+    public AtomicFileWriter Create(string name) => key is null || StoredFileNames.IsReadme(name)
         ? inner.Create(name)
         : new EncryptingWriter(inner.Create(name + Suffix), key, name);
 
-    public void Delete(string name) => inner.Delete(key is null || StoredNames.IsReadme(name) ? name : name + Suffix);
+    public void Delete(string name) => inner.Delete(key is null || StoredFileNames.IsReadme(name) ? name : name + Suffix);
 
     public void Dispose() => inner.Dispose();
 
@@ -86,7 +86,7 @@ internal sealed class EncryptedStore(IBackupStore inner, EncryptionKey? key) : I
             return;
         }
 
-        string[] names = [.. (all ?? inner.List(StoredNames.HistoryPrefix)).Select(file => file.Name)];
+        string[] names = [.. (all ?? inner.List(StoredFileNames.HistoryPrefix)).Select(file => file.Name)];
         string[] encrypted = [.. names.Where(name => name.EndsWith(Suffix, StringComparison.Ordinal))];
         if (key is null && encrypted.Length > 0)
         {
@@ -116,7 +116,7 @@ internal sealed class EncryptedStore(IBackupStore inner, EncryptionKey? key) : I
         int others = 0, step = Math.Max(1, names.Length / SampledFiles);
         foreach (int index in Enumerable.Range(0, names.Length).OrderBy(index => index % step))
         {
-            using Stream? file = StoredNames.TryOpen(inner, names[index]);
+            using Stream? file = StoredFileNames.TryOpen(inner, names[index]);
             if (file is null || FileCipher.ReadHeader(file) is not { } header)
             {
                 continue;

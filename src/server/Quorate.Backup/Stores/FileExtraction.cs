@@ -20,8 +20,8 @@ internal static class FileExtraction
         }
 
         string plainName =
-            StoredNames.WithoutSuffix(StoredNames.WithoutSuffix(name, EncryptedStore.Suffix), CompressedStore.Suffix);
-        string[] names = [.. store.List(StoredNames.HistoryPrefix).Select(file => file.Name)];
+            StoredFileNames.WithoutSuffix(StoredFileNames.WithoutSuffix(name, EncryptedStore.Suffix), CompressedStore.Suffix);
+        string[] names = [.. store.List(StoredFileNames.HistoryPrefix).Select(file => file.Name)];
         if (!names.Contains(plainName))
         {
             string[] snapshots = [.. names.Where(each => each.EndsWith(".db", StringComparison.Ordinal))];

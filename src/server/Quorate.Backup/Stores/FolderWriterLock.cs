@@ -82,7 +82,7 @@ internal sealed class FolderWriterLock : IDisposable
             // shows a series of the backup, but not this writer's directory for unfinished files.
             string[] names = Directory.Exists(_folder) ? [.. s_files.List(_folder)] : [];
             if (!names.Contains(Path.GetFileName(UnfinishedDirectory))
-                && names.Any(name => name.StartsWith(StoredNames.HistoryPrefix, StringComparison.Ordinal)))
+                && names.Any(name => name.StartsWith(StoredFileNames.HistoryPrefix, StringComparison.Ordinal)))
             {
                 throw new BackupException($"this backup has lost its lock on {_folder}: {UnfinishedDirectory} was deleted, "
                     + "perhaps by another `etcdutl backup run`. Restart the backup");

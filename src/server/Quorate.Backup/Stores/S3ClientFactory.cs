@@ -23,7 +23,7 @@ internal static class S3ClientFactory
             var http = new HttpClients(options, ReadTls(options.AuthorityFile ?? Variable("AWS_CA_BUNDLE") ?? BundleOf(profile)));
             string region = options.Region ?? Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION")
                 ?? profile?.Region?.SystemName ?? DefaultRegion;
-            string ofSdk = CustomRegionClient.IsNeededFor(region) ? region.Replace('_', '-').ToLowerInvariant() : region;
+            string ofSdk = CustomRegionS3Client.IsNeededFor(region) ? region.Replace('_', '-').ToLowerInvariant() : region;
             if (options.Credentials is null)
             {
                 // To obtain credentials for a role, the SDK creates its own client of the AWS token service (STS) from these
@@ -44,7 +44,7 @@ internal static class S3ClientFactory
             bool isCustom = SetEndpoint(config, options.Endpoint, ofSdk);
             config.ForcePathStyle = isCustom && !options.IsVirtualHosted;
             var credentials = new S3Credentials(options.Credentials);
-            return (isCustom && region != ofSdk ? new CustomRegionClient(credentials, config, region)
+            return (isCustom && region != ofSdk ? new CustomRegionS3Client(credentials, config, region)
                 : new AmazonS3Client(credentials, config), credentials);
         }
         catch (Exception error) when (error is AmazonClientException or ArgumentException or InvalidDataException or IOException
@@ -85,7 +85,7 @@ internal static class S3ClientFactory
         catch (AmazonClientException error)
         {
             throw BackupException.InvalidArgument(
-                $"the AWS SDK cannot read the profile {name}: {LibraryErrorText.OfAwsProfile(error) ?? error.Message}");
+                $"the AWS SDK cannot read the profile {name}: {LibraryErrorRewriter.OfAwsProfile(error) ?? error.Message}");
         }
     }
 

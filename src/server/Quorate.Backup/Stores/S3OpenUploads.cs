@@ -46,7 +46,7 @@ internal sealed class S3OpenUploads(BucketClient bucket)
     {
         // Consider only names that begin like the backup's own files. Other uploads may belong to somebody else who uses the
         // bucket.
-        string own = bucket.Prefix + StoredNames.HistoryPrefix;
+        string own = bucket.Prefix + StoredFileNames.HistoryPrefix;
         var request = new ListMultipartUploadsRequest { BucketName = bucket.Name, Prefix = own };
         for (int page = 0; page < MostPages && TryList(request) is { } listed; page++)
         {

@@ -36,7 +36,7 @@ internal static class BackupOriginCheck
             try
             {
                 KeyValue? pair = await live.ReadKeyAsync(sample.Key, revision, cancellation).ConfigureAwait(false);
-                if ((revision > 0 || pair?.ModRevision <= end.Revision) && KeySampler.Digest(pair) != sample.Digest)
+                if ((revision > 0 || pair?.ModRevision <= end.Revision) && ClusterFingerprint.Digest(pair) != sample.Digest)
                 {
                     throw OtherClusterException.ForKey(sample.Key, end.Revision);
                 }

@@ -9,7 +9,7 @@ namespace Quorate.Http.Callers;
 /// expensive parts only when they are used.
 /// </summary>
 /// <param name="timeout">The time from now until the deadline; null if there is none.</param>
-internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : ServerCallContext, ICall, IDisposable
+internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : ServerCallContext, IQueuedCall, IDisposable
 {
     private CancellationTokenSource? _ended;
     private CancellationTokenSource? _stopping;

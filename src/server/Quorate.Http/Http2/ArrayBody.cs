@@ -1,7 +1,7 @@
 namespace Quorate.Http.Http2;
 
 /// <summary>A message body that is in memory as a whole.</summary>
-internal sealed class ArrayBody(ReadOnlyMemory<byte> bytes) : IBody
+internal sealed class ArrayBody(ReadOnlyMemory<byte> bytes) : IOutgoingBody
 {
     private int _sent;
 

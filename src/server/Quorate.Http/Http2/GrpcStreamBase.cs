@@ -58,7 +58,7 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCallMemory ch
 
     /// <summary>
     /// Whether the client resumes this stream if it breaks, as for a watch. The handler then charges the memory of its responses
-    /// itself (see <c>IResumableWriter</c>).
+    /// itself (see <c>IResumableStreamWriter</c>).
     /// </summary>
     public bool IsResumable { get; set; }
 
@@ -92,7 +92,7 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCallMemory ch
     /// <summary>
     /// Writes a complete successful response of any size, at the client's pace. Only a small part of it is in memory at a time.
     /// </summary>
-    public abstract Task RespondAsync(IBody message, CancellationToken cancellation);
+    public abstract Task RespondAsync(IOutgoingBody message, CancellationToken cancellation);
 
     /// <summary>Writes a message of a stream if the buffers have room for it now. Otherwise returns false.</summary>
     /// <param name="message">The message including its prefix.</param>
@@ -101,7 +101,7 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCallMemory ch
 
     /// <summary>Writes a message of a stream at the client's pace.</summary>
     /// <exception cref="OperationCanceledException">The client has cancelled the call, or the token was cancelled.</exception>
-    public abstract Task SendAsync(IBody message, CancellationToken cancellation);
+    public abstract Task SendAsync(IOutgoingBody message, CancellationToken cancellation);
 
     /// <summary>Ends a successful response.</summary>
     public abstract void End();
@@ -127,14 +127,14 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCallMemory ch
     /// handler charges the body.
     /// </summary>
     /// <exception cref="Grpc.Core.RpcException">Memory is short.</exception>
-    public Reservation? Hold(IBody body)
+    public Reservation? Hold(IOutgoingBody body)
     {
         _held = !IsResumable && body is ArrayBody { Size: > SmallResponse } ? Account.Reserve(BreakOff) : null;
         return _held is null || _held.TryAdd(body.Size) ? _held : throw MemoryBudgetError.Error();
     }
 
     /// <summary>Copies the next piece of a body into the output for the client, and records that as progress.</summary>
-    public void CopyPiece(IBody body, Span<byte> output)
+    public void CopyPiece(IOutgoingBody body, Span<byte> output)
     {
         body.Fill(output);
         _held?.Touch();

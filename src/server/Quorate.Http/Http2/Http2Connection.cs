@@ -17,7 +17,7 @@ namespace Quorate.Http.Http2;
 /// <remarks>
 /// A connection has one lock. This class, <see cref="RequestReceiver"/>, <see cref="ResponseWriter"/> and
 /// <see cref="FrameSender"/> take it. It guards <see cref="OutgoingFrameBuffer"/>, <see cref="StreamTable"/>,
-/// <see cref="ReceiveWindows"/>, <see cref="DeliveryTracker"/> and <see cref="ResponseScheduler"/>, which never lock.
+/// <see cref="ReceiveWindows"/>, <see cref="ShutdownDeliveryCheck"/> and <see cref="ResponseScheduler"/>, which never lock.
 /// </remarks>
 internal sealed class Http2Connection
 {
@@ -29,7 +29,7 @@ internal sealed class Http2Connection
     private readonly FrameReader _reader;
     private readonly StreamTable _streams;
     private readonly ReceiveWindows _windows;
-    private readonly DeliveryTracker _delivery;
+    private readonly ShutdownDeliveryCheck _delivery;
     private readonly ResponseScheduler _scheduler;
     private readonly FrameSender _sender;
     private bool _hasSettings;
@@ -44,7 +44,7 @@ internal sealed class Http2Connection
         long share = server.NextShare;
         _reader = new FrameReader(channel, _keepAlive, share);
         _streams = new StreamTable(server, _writer, context.Features.Get<ConnectionLimit>(), Accounts.Caller.Footprint);
-        _delivery = new DeliveryTracker(_writer);
+        _delivery = new ShutdownDeliveryCheck(_writer);
         _scheduler = new ResponseScheduler(_writer, _streams, _delivery, share);
         _sender = new FrameSender(_gate, _writer, _scheduler, channel, context, Accounts.Own);
         Responses = new ResponseWriter(_gate, _writer, _streams, _scheduler, _sender);

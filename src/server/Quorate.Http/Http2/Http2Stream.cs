@@ -84,7 +84,7 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
         && !(Head.GrpcMethod is { } method ? method.IsLongLived || (method.IsStream && IsBegun) : IsBegun);
 
     /// <summary>The ASP.NET side of a request that is not a gRPC call; otherwise null.</summary>
-    public HttpExchange? Exchange { get; set; }
+    public AspNetRequestAdapter? Exchange { get; set; }
 
     public override bool HasBegun => IsBegun;
 
@@ -108,17 +108,17 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
         Exchange?.Abort();
     }
 
-    public override HttpContext CreateContext() => HttpExchange.ContextOf(this);
+    public override HttpContext CreateContext() => AspNetRequestAdapter.ContextOf(this);
 
     public override bool TryRespond(ReadOnlySpan<byte> message) => connection.Responses.TryRespond(this, message);
 
-    public override Task RespondAsync(IBody message, CancellationToken cancellation) =>
+    public override Task RespondAsync(IOutgoingBody message, CancellationToken cancellation) =>
         connection.Responses.SendAsync(this, message, isLast: true, cancellation);
 
     public override bool TrySend(ReadOnlySpan<byte> message, bool hasMore) =>
         connection.Responses.TrySend(this, message, hasMore);
 
-    public override Task SendAsync(IBody message, CancellationToken cancellation) =>
+    public override Task SendAsync(IOutgoingBody message, CancellationToken cancellation) =>
         connection.Responses.SendAsync(this, message, isLast: false, cancellation);
 
     public override void End() => connection.Responses.End(this);

@@ -2,9 +2,9 @@ namespace Quorate.Http.Http2;
 
 /// <summary>A body that waits to be sent. The connection copies it at the client's pace.</summary>
 /// <param name="isLast">True if the body completes a successful response.</param>
-internal sealed class PendingBody(IBody body, bool isLast)
+internal sealed class PendingBody(IOutgoingBody body, bool isLast)
 {
-    public IBody Body => body;
+    public IOutgoingBody Body => body;
 
     public bool IsLast => isLast;
 

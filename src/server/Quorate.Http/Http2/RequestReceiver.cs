@@ -183,7 +183,7 @@ internal sealed class RequestReceiver(
 
         if (stream.Head.GrpcMethod is not { } method)
         {
-            stream.Exchange = new HttpExchange(stream, connection.Server.Handler);
+            stream.Exchange = new AspNetRequestAdapter(stream, connection.Server.Handler);
             stream.Exchange.Start();
         }
         else if (method.IsStream)

@@ -8,7 +8,8 @@ namespace Quorate.Http.Http2;
 /// connection's lock.
 /// </summary>
 /// <param name="share">See <see cref="Http2Server.NextShare"/>.</param>
-internal sealed class ResponseScheduler(OutgoingFrameBuffer writer, StreamTable streams, DeliveryTracker delivery, long share)
+internal sealed class ResponseScheduler(OutgoingFrameBuffer writer, StreamTable streams, ShutdownDeliveryCheck delivery,
+    long share)
 {
     /// <summary>The size of every window in bytes until it is changed (RFC 9113 §6.9.2).</summary>
     public const int DefaultWindow = 65_535;

@@ -64,7 +64,7 @@ internal sealed class ResponseWriter(
     /// <summary>Sends a message body at the client's pace.</summary>
     /// <param name="isLast">True if the body completes a successful response.</param>
     /// <exception cref="OperationCanceledException">The call has ended or was cancelled.</exception>
-    public async Task SendAsync(Http2Stream stream, IBody body, bool isLast, CancellationToken cancellation)
+    public async Task SendAsync(Http2Stream stream, IOutgoingBody body, bool isLast, CancellationToken cancellation)
     {
         var pending = new PendingBody(body, isLast);
         Task? done = null;

@@ -10,7 +10,7 @@ namespace Quorate.Http.Listening;
 /// So the process keeps memory and file descriptors for its own work, for its peers and for probes. It is thread-safe.
 /// </summary>
 /// <param name="most">The maximum number of connections, however many would fit into memory.</param>
-internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long most, EtcdLog log)
+internal sealed class ConnectionLimit(string kind, ConnectionCapacity memory, long most, EtcdLog log)
 {
     /// <summary>The number of file descriptors that are not available to clients; the same as in etcd.</summary>
     public const int Reserved = 150;
@@ -44,7 +44,7 @@ internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long
     /// </summary>
     public long Most => Math.Min(most, memory.Capacity);
 
-    public ConnectionMemory Memory => memory;
+    public ConnectionCapacity Memory => memory;
 
     /// <summary>
     /// Closes connections when the member's data needs their memory; null if these connections are never closed for that reason.
@@ -55,7 +55,7 @@ internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long
     {
         double files = ProcessMetrics.FileLimit();
         long most = files < 0 ? long.MaxValue : (long)Math.Max(files - Reserved, 1);
-        return new("client", new ConnectionMemory(new HeapPlan()), most, log);
+        return new("client", new ConnectionCapacity(new HeapPlan()), most, log);
     }
 
     /// <summary>
@@ -63,7 +63,7 @@ internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long
     /// limit.
     /// </summary>
     public static ConnectionLimit ForOthers(string kind, bool hasTls, EtcdLog log) =>
-        new(kind, new ConnectionMemory(new HeapPlan()) { HasTls = hasTls }, long.MaxValue, log);
+        new(kind, new ConnectionCapacity(new HeapPlan()) { HasTls = hasTls }, long.MaxValue, log);
 
     /// <summary>Waits until another connection is allowed.</summary>
     public async Task WaitForRoomAsync(CancellationToken cancellation)
@@ -119,7 +119,7 @@ internal sealed class ConnectionLimit(string kind, ConnectionMemory memory, long
         // Pause only if the number of open connections has grown since the last check. Connections that close again at once, such
         // as probes, take no lasting memory.
         long end = Environment.TickCount64 + SlowMilliseconds;
-        while (Open > Math.Max(ConnectionMemory.Least, _openAtPause) && ProcessMemory.IsShort)
+        while (Open > Math.Max(ConnectionCapacity.Least, _openAtPause) && ProcessMemory.IsShort)
         {
             if (Environment.TickCount64 >= end)
             {

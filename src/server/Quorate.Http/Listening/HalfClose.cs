@@ -31,7 +31,7 @@ internal sealed class HalfClose
         var state = new HalfClose(connection);
         connection.Features.Set(state);
         connection.ConnectionClosed = state._disconnected.Token;
-        ConnectionMemory? memory = connection.Features.Get<ConnectionLimit>()?.Memory;
+        ConnectionCapacity? memory = connection.Features.Get<ConnectionLimit>()?.Memory;
         ConnectionHeapBytes? footprint = connection.Features.Get<ConnectionHeapBytes>();
         memory?.AddHttp1(1, footprint);
         try

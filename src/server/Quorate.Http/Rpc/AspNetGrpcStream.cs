@@ -82,7 +82,7 @@ internal sealed class AspNetGrpcStream : GrpcStreamBase
         return true;
     }
 
-    public override async Task RespondAsync(IBody message, CancellationToken cancellation)
+    public override async Task RespondAsync(IOutgoingBody message, CancellationToken cancellation)
     {
         await SendAsync(message, cancellation).ConfigureAwait(false);
         End();
@@ -90,7 +90,7 @@ internal sealed class AspNetGrpcStream : GrpcStreamBase
 
     public override bool TrySend(ReadOnlySpan<byte> message, bool hasMore) => false;
 
-    public override async Task SendAsync(IBody message, CancellationToken cancellation)
+    public override async Task SendAsync(IOutgoingBody message, CancellationToken cancellation)
     {
         Begin();
         PipeWriter output = _http.Response.BodyWriter;

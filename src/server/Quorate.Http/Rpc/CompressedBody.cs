@@ -9,7 +9,7 @@ namespace Quorate.Http.Rpc;
 /// A response message that is compressed with gzip. It is in memory as a whole, because its prefix must contain its size. gRPC
 /// allows single messages to stay uncompressed, so compression takes only memory that the budget can spare.
 /// </summary>
-internal sealed class CompressedBody : IBody, IDisposable
+internal sealed class CompressedBody : IOutgoingBody, IDisposable
 {
     /// <summary>
     /// The number of bytes that are compressed in one step. A message that needs only one step is compressed at once, without
@@ -38,7 +38,7 @@ internal sealed class CompressedBody : IBody, IDisposable
     /// Compresses a message that includes its prefix. If memory is short, it returns null and leaves the message at its first
     /// byte, so that the caller can send it uncompressed.
     /// </summary>
-    public static async Task<CompressedBody?> TryCreateAsync(IBody message, GrpcCall call)
+    public static async Task<CompressedBody?> TryCreateAsync(IOutgoingBody message, GrpcCall call)
     {
         Job? job = message.Size > StepSize ? call.Account.StartJob() : null;
         if (job is not null)
@@ -93,7 +93,7 @@ internal sealed class CompressedBody : IBody, IDisposable
 
     public void Dispose() => _bytes.Dispose();
 
-    private async Task<bool> TryCompressAsync(IBody message, Job? job)
+    private async Task<bool> TryCompressAsync(IOutgoingBody message, Job? job)
     {
         var output = new MemoryStream();
         byte[] piece = new byte[Math.Min(message.Size, StepSize)];

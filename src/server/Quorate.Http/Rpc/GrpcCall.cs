@@ -39,7 +39,7 @@ internal sealed class GrpcCall : ClientCall
     /// The encoded bytes to send in place of the message that the unary handler returns; null to send that message. The gRPC
     /// proxy sets it to relay a member's response.
     /// </summary>
-    public IBody? EncodedResponse { get; set; }
+    public IOutgoingBody? EncodedResponse { get; set; }
 
     /// <summary>The trace span of the call; null if it is not traced.</summary>
     public Activity? Span { get; private set; }
@@ -79,7 +79,7 @@ internal sealed class GrpcCall : ClientCall
     /// Sends a successful response at the client's pace. A large <see cref="ArrayBody"/> is charged to the memory budget until it
     /// is sent, unless the stream is resumable, in which case its handler counts that memory.
     /// </summary>
-    public Task RespondAsync(IBody frame) => SendAsync(frame, isLast: true, CancellationToken);
+    public Task RespondAsync(IOutgoingBody frame) => SendAsync(frame, isLast: true, CancellationToken);
 
     /// <summary>
     /// Sends a message of a stream without waiting. Returns false, and sends nothing, if the stream cannot take it now or the
@@ -88,14 +88,14 @@ internal sealed class GrpcCall : ClientCall
     public bool TrySend(ReadOnlySpan<byte> frame, bool hasMore) => !_head.IsCompressed && Stream.TrySend(frame, hasMore);
 
     /// <summary>Sends a message of a stream at the client's pace.</summary>
-    public Task SendAsync(IBody frame, CancellationToken cancellation) =>
+    public Task SendAsync(IOutgoingBody frame, CancellationToken cancellation) =>
         SendAsync(frame, isLast: false, cancellation.CanBeCanceled ? cancellation : CancellationToken);
 
     /// <summary>
     /// Reports a message to the observer, and sends it at the client's pace. It is for handlers that encode their messages
     /// themselves, and so bypass the stream writer that normally reports them.
     /// </summary>
-    public Task RecordAndSendAsync(IBody frame)
+    public Task RecordAndSendAsync(IOutgoingBody frame)
     {
         _observer.Sent(this, frame.Size - MessagePrefix.Length);
         return SendAsync(frame, CancellationToken);
@@ -203,7 +203,7 @@ internal sealed class GrpcCall : ClientCall
         }
     }
 
-    private async Task SendAsync(IBody frame, bool isLast, CancellationToken cancellation)
+    private async Task SendAsync(IOutgoingBody frame, bool isLast, CancellationToken cancellation)
     {
         using Reservation? held = Stream.Hold(frame);
         using CompressedBody? compressed =

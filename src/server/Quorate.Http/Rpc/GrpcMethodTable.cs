@@ -55,7 +55,7 @@ internal sealed class GrpcMethodTable(Func<IMethod, CallObserver?> observe) : Se
     /// <summary>Adds a method, and replaces an existing one with the same path.</summary>
     public void Replace(ObservedGrpcMethod method) => _methods[method.Path] = method;
 
-    private static StreamMethod<TRequest, TResponse> StreamOf<TRequest, TResponse>(Method<TRequest, TResponse> method,
+    private static StreamingGrpcMethod<TRequest, TResponse> StreamOf<TRequest, TResponse>(Method<TRequest, TResponse> method,
         DuplexStreamingServerMethod<TRequest, TResponse> handler, CallObserver observer)
         where TRequest : class
         where TResponse : class =>

@@ -108,7 +108,7 @@ internal static unsafe class HandshakeAlerts
 
         return refusal switch
         {
-            _ when Is(PathBuilder.UnknownAuthority) => UnknownCa,
+            _ when Is(CertificatePathBuilder.UnknownAuthority) => UnknownCa,
             _ when Is(ParsedCertificate.Expired) => CertificateExpired,
             _ when refusal.EndsWith(CertificateRevocationFile.Revoked, StringComparison.Ordinal) => CertificateRevoked,
             _ => BadCertificate,

@@ -65,7 +65,7 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
     /// </summary>
     private async Task RunHandshakeAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        ConnectionMemory? memory = connection.Features.Get<ConnectionLimit>()?.Memory;
+        ConnectionCapacity? memory = connection.Features.Get<ConnectionLimit>()?.Memory;
         var attempt = new TlsHandshakeState { Caller = connection.RemoteEndPoint, Memory = memory };
         TlsHandshakeState.Current.Value = attempt;
         connection.Items[typeof(TlsHandshakeState)] = attempt;
@@ -97,7 +97,7 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
     {
         if (side == "peer" && attempt is { IsChecked: true, Refusal: not null })
         {
-            await transport.Output.WriteAsync(RefusalNoteStream.Note).ConfigureAwait(false);
+            await transport.Output.WriteAsync(CertRefusalDetectingStream.Note).ConfigureAwait(false);
         }
 
         // If the handshake failed over a refused or missing client certificate, read and discard input for a moment before
@@ -167,7 +167,7 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
         if (attempt.Refusal is null && tls.Callers is not null)
         {
             attempt.Registration =
-                (TlsCallerRegistry.Caller.Of(certificate, attempt.Caller), [.. sent.Select(each => each.RawData)]);
+                (CallerCertificateRegistry.Caller.Of(certificate, attempt.Caller), [.. sent.Select(each => each.RawData)]);
         }
         else
         {
@@ -214,7 +214,7 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
     /// Connections between members that hold the cluster secret are not aborted, because the proposals in flight would be lost.
     /// </summary>
     private async Task ServeWhileTrustedAsync(ConnectionContext connection, ConnectionDelegate next,
-        TlsCallerRegistry.Caller caller,
+        CallerCertificateRegistry.Caller caller,
         byte[][] chain)
     {
         var retired = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

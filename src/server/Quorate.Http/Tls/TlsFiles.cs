@@ -66,16 +66,16 @@ public sealed class TlsFiles
     /// <summary>
     /// The record of the connected callers and their certificates. It is set exactly if <see cref="Issued"/> is.
     /// </summary>
-    internal TlsCallerRegistry? Callers { get; init; }
+    internal CallerCertificateRegistry? Callers { get; init; }
 
     /// <summary>Whether the files come from --auto-tls or --peer-auto-tls.</summary>
     internal bool IsGenerated { get; init; }
 
-    internal ICertificateSource Own => field ??= Issued ?? (ICertificateSource)new CertificatePair(CertFile, KeyFile, Trust);
+    internal ICertificateSource Own => field ??= Issued ?? (ICertificateSource)new CertificateKeyFiles(CertFile, KeyFile, Trust);
 
     internal ICertificateSource OwnAsClient =>
         field ??= ClientCertFile.Length > 0 || ClientKeyFile.Length > 0
-            ? new CertificatePair(ClientCertFile, ClientKeyFile) : Own;
+            ? new CertificateKeyFiles(ClientCertFile, ClientKeyFile) : Own;
 
     /// <summary>The trusted authorities, for both incoming and outgoing connections.</summary>
     internal CertificateTrust Trust => field ??= Issued?.Trust ?? CertificateTrust.FromFile(TrustedCaFile);

@@ -26,7 +26,7 @@ internal sealed class TlsHandshakeState
 
     public EndPoint? Caller { get; init; }
 
-    public ConnectionMemory? Memory { get; init; }
+    public ConnectionCapacity? Memory { get; init; }
 
     /// <summary>The TLS stream; null until the client's hello has arrived.</summary>
     public SslStream? Stream { get; set; }
@@ -55,10 +55,10 @@ internal sealed class TlsHandshakeState
     public byte[]? Accepted { get; set; }
 
     /// <summary>
-    /// What the port's <c>TlsCallerRegistry</c> needs in order to close this connection when its CA is retired: the caller and
-    /// its encoded certificates. Null if the port keeps no such record, or no certificate was accepted.
+    /// What the port's <c>CallerCertificateRegistry</c> needs in order to close this connection when its CA is retired: the
+    /// caller and its encoded certificates. Null if the port keeps no such record, or no certificate was accepted.
     /// </summary>
-    public (TlsCallerRegistry.Caller Caller, byte[][] Chain)? Registration { get; set; }
+    public (CallerCertificateRegistry.Caller Caller, byte[][] Chain)? Registration { get; set; }
 
     public bool IsAdmitted { get; set; }
 
@@ -104,6 +104,6 @@ internal sealed class TlsHandshakeState
         OpenSslReason.UnsupportedProtocol => "tls: client offered only unsupported versions",
         OpenSslReason.NoPeerCertificate => NoCertificate,
         OpenSslReason.NoSharedCipher => "tls: no cipher suite supported by both client and server",
-        _ => TlsAlert.Of(failure) ?? LibraryErrorText.OfServerHandshake(failure) ?? failure.GetBaseException().Message,
+        _ => TlsAlert.Of(failure) ?? LibraryErrorRewriter.OfServerHandshake(failure) ?? failure.GetBaseException().Message,
     };
 }

@@ -56,7 +56,7 @@ public sealed partial class Backend : IDisposable
 
         // Create the buckets and commit. On a nearly full disk, skip that if the buckets exist, because the member may have no
         // space for a commit until it has opened its log.
-        if (!ReservingFileSystem.IsLow(files) || !HasAllBuckets(database))
+        if (!DiskFullRetryFileSystem.IsLow(files) || !HasAllBuckets(database))
         {
             using BoltWriteTransaction transaction = database.BeginWrite();
             foreach (byte[] name in Buckets.All)
@@ -152,7 +152,7 @@ public sealed partial class Backend : IDisposable
         {
             // With a stored index, the start does not search for free pages. Until the later search has found them, commits make
             // the file grow. So ignore the stored index if the disk is nearly full.
-            bool mayGrow = stored is not null && files is not ReservingFileSystem { Space.IsNearlyFull: true };
+            bool mayGrow = stored is not null && files is not DiskFullRetryFileSystem { Space.IsNearlyFull: true };
             database = BoltDatabase.Open(files, path, options with { HasStoredIndex = mayGrow ? stored!.TryOpen : null });
             stored?.DeleteOthers();
             return backend = new Backend(files, database, options, stored);

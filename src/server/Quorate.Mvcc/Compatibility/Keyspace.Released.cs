@@ -7,7 +7,7 @@ public sealed partial class Keyspace
 {
     /// <summary>
     /// The limits on slow responses for programs that call <see cref="RangeResult.SendSlowly"/>. The server itself uses
-    /// <c>StateReclaimer</c>.
+    /// <c>LongReadLimiter</c>.
     /// </summary>
     public SlowReads SlowReads { get; } = new(TimeProvider.System);
 

@@ -9,7 +9,7 @@ namespace Quorate.Mvcc.Reading;
 /// seconds. If it receives less, its response is ended.
 /// </summary>
 /// <remarks>It serves callers of <see cref="RangeResult.SendSlowly"/>. The server itself uses
-/// <see cref="StateReclaimer"/>.</remarks>
+/// <see cref="LongReadLimiter"/>.</remarks>
 /// <param name="memory">The total size of all copies in bytes; null for 1/16 of the memory available to the process.</param>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class SlowReads(TimeProvider time, long? memory = null)

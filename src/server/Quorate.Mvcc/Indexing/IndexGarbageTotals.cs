@@ -37,7 +37,7 @@ internal readonly record struct IndexGarbageTotals(object? Source, long Nodes, l
         return bytes;
     }
 
-    public IndexGarbageTotals WithNodes(long count) => this with { Nodes = count * HistoryTreeNode.Fanout * SlotSize / 2 };
+    public IndexGarbageTotals WithNodes(long count) => this with { Nodes = count * KeyHistoryTreeNode.Fanout * SlotSize / 2 };
 
     public IndexGarbageTotals With(KeyHistory history) => history.Count > PackedRunBuilder.MaxRevisions
         ? this with { Revisions = Revisions + history.Size } : this with { Keys = Keys + history.Size };

@@ -11,7 +11,7 @@ namespace Quorate.Mvcc.Indexing;
 internal sealed class IndexLoader(StoredIndexReader? stored = null) : IDisposable
 {
     private ISortedKeyReader _earlier = (ISortedKeyReader?)stored ?? new MergedKeyReader([], []);
-    private RowSorter _rows = new();
+    private RowsByKeySorter _rows = new();
 
     /// <summary>
     /// The revision of the last compaction, finished or not; -1 if there is none. Revisions that it has made obsolete are left
@@ -46,7 +46,7 @@ internal sealed class IndexLoader(StoredIndexReader? stored = null) : IDisposabl
         {
             _earlier = Merge();
             _rows.Dispose();
-            _rows = new RowSorter();
+            _rows = new RowsByKeySorter();
         }
 
         _rows.Add(key, revision, created, version, lease);

@@ -36,7 +36,7 @@ internal sealed class KeyHistory(byte[] key)
     /// <summary>Whether the key's packed run counts it as live, because the run has no tombstone for it.</summary>
     public bool IsCountedInRun { get; set; }
 
-    /// <summary>Whether the history was added to the <see cref="HistoryTree"/>. Only the writer may read it.</summary>
+    /// <summary>Whether the history was added to the <see cref="KeyHistoryTree"/>. Only the writer may read it.</summary>
     public bool IsInTree { get; set; }
 
     /// <summary>

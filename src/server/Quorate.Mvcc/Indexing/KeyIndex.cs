@@ -4,7 +4,7 @@ namespace Quorate.Mvcc.Indexing;
 
 /// <summary>
 /// The index of all keys in order. Most keys are packed into runs (<see cref="PackedRunList"/>). A packed key that is put again
-/// gets a history next to its run, and a new key gets one in the <see cref="HistoryTree"/>. Histories are quick to change but
+/// gets a history next to its run, and a new key gets one in the <see cref="KeyHistoryTree"/>. Histories are quick to change but
 /// large, so the <see cref="IndexPacker"/> moves them into runs when there are many.
 /// </summary>
 /// <remarks>
@@ -26,7 +26,7 @@ internal sealed class KeyIndex
     private readonly List<int> _uncounted = [];
 
     private KeyHistoryCache _recent = new();
-    private HistoryTree _tree = new();
+    private KeyHistoryTree _tree = new();
     private PackedRunList _packed;
     private KeyIndexView _published;
     private IndexGarbageTotals _garbage = new(new object(), 0, 0);
@@ -98,14 +98,14 @@ internal sealed class KeyIndex
     /// view would keep all runs alive that are repacked meanwhile. The result may therefore include keys that were created after
     /// the walk began, and lack revisions that a compaction has removed since.
     /// </summary>
-    public IEnumerable<KeyEntry> Walk(byte[] from, byte[]? below)
+    public IEnumerable<FoundKey> Walk(byte[] from, byte[]? below)
     {
-        List<KeyEntry> keys = [];
+        List<FoundKey> keys = [];
         for (byte[]? next = from; next is not null; next = keys.Count == KeysPerView ? [.. keys[^1].Key, 0] : null)
         {
             keys.Clear();
             keys.AddRange(Published.Range(next, below).Take(KeysPerView));
-            foreach (KeyEntry key in keys)
+            foreach (FoundKey key in keys)
             {
                 yield return key;
             }
@@ -113,7 +113,7 @@ internal sealed class KeyIndex
     }
 
     /// <summary>Finds a key for the writer, with the change in progress.</summary>
-    public KeyEntry? Find(ReadOnlySpan<byte> key) => _recent.Find(key) is { } history ? new KeyEntry(history) : Working.Find(key);
+    public FoundKey? Find(ReadOnlySpan<byte> key) => _recent.Find(key) is { } history ? new FoundKey(history) : Working.Find(key);
 
     /// <summary>Returns the history of a key for <see cref="Add"/>. Creates it if it does not exist.</summary>
     public KeyHistory GetOrAdd(ReadOnlySpan<byte> key) => _recent.Find(key)
@@ -141,7 +141,7 @@ internal sealed class KeyIndex
     }
 
     /// <summary>Deletes a live key that the writer has found during this change.</summary>
-    public void Delete(in KeyEntry key, Revision tombstone)
+    public void Delete(in FoundKey key, Revision tombstone)
     {
         if (key.Place is not (PackedKeyRun run, int index) || !PackedRevision.Fits(tombstone))
         {
@@ -246,7 +246,7 @@ internal sealed class KeyIndex
         }
 
         _unpacked.Clear();
-        new KeyEntry(run, index).CopyRevisions(long.MaxValue, _unpacked, out long created, out long version);
+        new FoundKey(run, index).CopyRevisions(long.MaxValue, _unpacked, out long created, out long version);
         var history = KeyHistory.Of(key.ToArray(), CollectionsMarshal.AsSpan(_unpacked), created, version);
         (history.IsPacked, history.IsCountedInRun) = (true, history.IsLive);
         long before = run.Size;

@@ -5,9 +5,9 @@ namespace Quorate.Mvcc.Indexing;
 /// appends later revisions to those keys, which readers ignore.
 /// </summary>
 /// <param name="since">The first revision to which the view applies.</param>
-internal sealed class KeyIndexView(HistoryTreeNode changed, PackedRunList packed, long since)
+internal sealed class KeyIndexView(KeyHistoryTreeNode changed, PackedRunList packed, long since)
 {
-    public HistoryTreeNode Changed => changed;
+    public KeyHistoryTreeNode Changed => changed;
 
     public PackedRunList Packed => packed;
 
@@ -27,14 +27,14 @@ internal sealed class KeyIndexView(HistoryTreeNode changed, PackedRunList packed
     /// </summary>
     public long Live => changed.Surplus + packed.Count - packed.DeletedCount;
 
-    public KeyEntry? Find(ReadOnlySpan<byte> key)
+    public FoundKey? Find(ReadOnlySpan<byte> key)
     {
         if (changed.Find(key) is { } history)
         {
-            return new KeyEntry(history);
+            return new FoundKey(history);
         }
 
-        return packed.TryFind(key, out PackedKeyRun? run, out int index) ? new KeyEntry(run!, index) : null;
+        return packed.TryFind(key, out PackedKeyRun? run, out int index) ? new FoundKey(run!, index) : null;
     }
 
     /// <summary>
@@ -54,7 +54,7 @@ internal sealed class KeyIndexView(HistoryTreeNode changed, PackedRunList packed
     /// <summary>
     /// Returns the keys of a range in order. <paramref name="below"/> is the exclusive end; null for an open range.
     /// </summary>
-    public IEnumerable<KeyEntry> Range(byte[] from, byte[]? below)
+    public IEnumerable<FoundKey> Range(byte[] from, byte[]? below)
     {
         using IEnumerator<KeyHistory> histories = changed.Range(from, below).GetEnumerator();
         bool more = histories.MoveNext();
@@ -69,13 +69,13 @@ internal sealed class KeyIndexView(HistoryTreeNode changed, PackedRunList packed
                 int next = more ? run.Keys.LowerBound(histories.Current.Key) : end;
                 for (; index < next && index < end; index++)
                 {
-                    yield return new KeyEntry(run, index);
+                    yield return new FoundKey(run, index);
                 }
 
                 if (index < end)
                 {
                     KeyHistory history = histories.Current;
-                    yield return new KeyEntry(history);
+                    yield return new FoundKey(history);
                     more = histories.MoveNext();
                     index += history.IsPacked ? 1 : 0;
                 }
@@ -84,7 +84,7 @@ internal sealed class KeyIndexView(HistoryTreeNode changed, PackedRunList packed
 
         for (; more; more = histories.MoveNext())
         {
-            yield return new KeyEntry(histories.Current);
+            yield return new FoundKey(histories.Current);
         }
     }
 

@@ -9,7 +9,7 @@ internal sealed class MergedKeyReader(Queue<PackedKeyRun> runs, Queue<KeyHistory
 {
     private byte[] _key = [];
     private int _nextInRun;
-    private KeyEntry _current;
+    private FoundKey _current;
 
     public ReadOnlySpan<byte> Key => _key.AsSpan(0, _current.KeyLength);
 
@@ -29,12 +29,12 @@ internal sealed class MergedKeyReader(Queue<PackedKeyRun> runs, Queue<KeyHistory
 
         if (run is not null)
         {
-            MoveTo(new KeyEntry(run, _nextInRun));
+            MoveTo(new FoundKey(run, _nextInRun));
         }
 
         if (histories.TryPeek(out KeyHistory? history) && (run is null || Key.SequenceCompareTo(history.Key) > 0))
         {
-            MoveTo(new KeyEntry(histories.Dequeue()));
+            MoveTo(new FoundKey(histories.Dequeue()));
             return true;
         }
 
@@ -51,7 +51,7 @@ internal sealed class MergedKeyReader(Queue<PackedKeyRun> runs, Queue<KeyHistory
     /// <summary>Returns all keys as an index, instead of reading them.</summary>
     public KeyIndex ToIndex() => new([.. runs], histories);
 
-    private void MoveTo(KeyEntry entry)
+    private void MoveTo(FoundKey entry)
     {
         _current = entry;
         _key = entry.KeyLength > _key.Length ? new byte[entry.KeyLength] : _key;

@@ -18,7 +18,7 @@ internal sealed class StoredIndexWriter : IDisposable
     private readonly IFile _file;
     private readonly long _revision;
     private readonly Func<ReadOnlySpan<byte>, long> _leaseOf;
-    private readonly IEnumerator<KeyEntry> _entries;
+    private readonly IEnumerator<FoundKey> _entries;
     private readonly List<Revision> _revisions = [];
     private byte[] _block = new byte[BlockSize + (BlockSize / 4)];
     private byte[] _key = new byte[256];
@@ -93,7 +93,7 @@ internal sealed class StoredIndexWriter : IDisposable
         _file.Dispose();
     }
 
-    private void Add(in KeyEntry entry)
+    private void Add(in FoundKey entry)
     {
         _revisions.Clear();
         entry.CopyRevisions(_revision, _revisions, out long created, out long version);

@@ -32,7 +32,7 @@ internal sealed class TombstoneList(long revision)
     /// Adds a deleted key. Returns false if the caller must begin a new list, because this one is full or refers to another
     /// packed run.
     /// </summary>
-    public bool TryAdd(in KeyEntry key)
+    public bool TryAdd(in FoundKey key)
     {
         if (key.Place is not (PackedKeyRun run, int index))
         {
@@ -51,7 +51,7 @@ internal sealed class TombstoneList(long revision)
         return true;
     }
 
-    /// <inheritdoc cref="TryAdd(in KeyEntry)"/>
+    /// <inheritdoc cref="TryAdd(in FoundKey)"/>
     public bool TryAdd(byte[] key)
     {
         const int ArraySize = 40;

@@ -25,7 +25,7 @@ internal static class KeysOnlyRowBuilder
 
     /// <param name="revisions">The revision of each key that is read.</param>
     /// <param name="allocated">The size of the buffers that the rows refer to, in bytes.</param>
-    public static Row[] Build(ReadStateHold read, ReadOnlySpan<KeyEntry> keys, ReadOnlySpan<Revision> revisions,
+    public static Row[] Build(MovableReadHold read, ReadOnlySpan<FoundKey> keys, ReadOnlySpan<Revision> revisions,
         out int allocated)
     {
         var rows = new Row[revisions.Length];
@@ -60,7 +60,7 @@ internal static class KeysOnlyRowBuilder
     }
 
     /// <summary>Copies the key into the space and returns the copy; returns an empty span if the key does not fit.</summary>
-    private static Span<byte> CopyKey(in KeyEntry key, Span<byte> space)
+    private static Span<byte> CopyKey(in FoundKey key, Span<byte> space)
     {
         int length = key.KeyLength;
         if (length > space.Length)

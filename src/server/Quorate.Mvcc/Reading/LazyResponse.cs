@@ -10,7 +10,7 @@ namespace Quorate.Mvcc.Reading;
 /// transaction, and a put or deletion with previous values. First it is planned in steps, which finds the pairs and their size.
 /// Then an encoder copies them at the client's pace. It must be disposed.
 /// </summary>
-internal sealed class LazyResponse(IMessage message, ReadStateHold read, PagingCountCache pages) : IDisposable
+internal sealed class LazyResponse(IMessage message, MovableReadHold read, PagingCountCache pages) : IDisposable
 {
     /// <summary>The memory overhead in bytes of the response to one operation in a transaction.</summary>
     private const int PartSize = 512;
@@ -31,7 +31,7 @@ internal sealed class LazyResponse(IMessage message, ReadStateHold read, PagingC
     /// </summary>
     public IMessage Message => message;
 
-    public ReadStateHold Read => read;
+    public MovableReadHold Read => read;
 
     /// <summary>
     /// The caller's account with the fair scheduler. The memory and time of the read are charged to it if the response cannot be
@@ -110,7 +110,7 @@ internal sealed class LazyResponse(IMessage message, ReadStateHold read, PagingC
         }
     }
 
-    /// <inheritdoc cref="ReadStateHold.Prolong"/>
+    /// <inheritdoc cref="MovableReadHold.Prolong"/>
     public void Prolong() => read.Prolong(Account!);
 
     /// <summary>Plans the response, and copies all pairs into its message. It can be called only once.</summary>

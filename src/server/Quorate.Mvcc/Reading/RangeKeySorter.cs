@@ -17,7 +17,7 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
 
     private const int PlacesPerCharge = 256;
 
-    private readonly ReadStateHold _read;
+    private readonly MovableReadHold _read;
     private readonly ReadPosition _position;
     private readonly SortTarget _target;
     private readonly bool _descends;
@@ -31,7 +31,7 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
     private long _comparedBytes;
 
     /// <param name="capacity">The number of keys to keep: those that come first in the sort order.</param>
-    public RangeKeySorter(ReadStateHold read, ReadPosition position, SortTarget target, bool descends, long capacity)
+    public RangeKeySorter(MovableReadHold read, ReadPosition position, SortTarget target, bool descends, long capacity)
     {
         _read = read;
         _position = position;
@@ -44,7 +44,7 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
     public int Count => _heap.Count;
 
     /// <summary>Adds the next key of the range. Returns the work done, in units of one visited key.</summary>
-    public int Add(in KeyEntry key, Revision revision)
+    public int Add(in FoundKey key, Revision revision)
     {
         var candidate = new Candidate(FieldOf(key, revision), key.Place.Holder, key.Place.Index, _added++);
         if (_heap.Count == _capacity)
@@ -63,7 +63,7 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
     }
 
     /// <summary>Removes the key that comes last in the response. Returns the work done, in units of one visited key.</summary>
-    /// <param name="place">The <see cref="KeyEntry.Place"/> of the removed key.</param>
+    /// <param name="place">The <see cref="FoundKey.Place"/> of the removed key.</param>
     public int RemoveLast(out (object, int) place)
     {
         if (_heap.Count % PlacesPerCharge == 0)
@@ -96,7 +96,7 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
 
     private ReadOnlySpan<byte> ValueOf(Candidate candidate)
     {
-        _position.TryGet(KeyEntry.At((candidate.Holder, candidate.Index)), out Revision revision);
+        _position.TryGet(FoundKey.At((candidate.Holder, candidate.Index)), out Revision revision);
         return _read.PartsOf(revision).Value;
     }
 
@@ -112,7 +112,7 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
     /// bytes, and ties are resolved by comparing the whole values. Keys are added in key order, so a count of them sorts like the
     /// key.
     /// </summary>
-    private long FieldOf(in KeyEntry key, Revision revision)
+    private long FieldOf(in FoundKey key, Revision revision)
     {
         switch (_target)
         {
@@ -133,7 +133,7 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
         }
     }
 
-    /// <summary>A key in the heap: the number by which it is sorted, and its <c>KeyEntry.Place</c> in the index.</summary>
+    /// <summary>A key in the heap: the number by which it is sorted, and its <c>FoundKey.Place</c> in the index.</summary>
     /// <param name="Number">The position of the key in key order, which breaks ties.</param>
     internal readonly record struct Candidate(long Field, object Holder, int Index, int Number);
 }

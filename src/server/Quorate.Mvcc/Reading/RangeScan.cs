@@ -8,7 +8,7 @@ using SortTarget = Quorate.Protocol.RangeRequest.Types.SortTarget;
 namespace Quorate.Mvcc.Reading;
 
 /// <summary>Finds the keys of one range request, filters, sorts and counts them (spec 02 §3).</summary>
-internal sealed class RangeScan(ReadStateHold read, RangeRequest request, ReadPosition position, PagingCountCache pages)
+internal sealed class RangeScan(MovableReadHold read, RangeRequest request, ReadPosition position, PagingCountCache pages)
 {
     /// <summary>
     /// When values are compared, this many bytes count as one unit of a step's work, the same as visiting one key.
@@ -103,7 +103,7 @@ internal sealed class RangeScan(ReadStateHold read, RangeRequest request, ReadPo
             int count = Math.Min(Batch, sorted.Length - from);
             for (int index = from; index < from + count; index++)
             {
-                var key = KeyEntry.At(sorted[index]);
+                var key = FoundKey.At(sorted[index]);
                 position.TryGet(key, out Revision revision);
                 batch.Add(key, revision);
             }
@@ -128,7 +128,7 @@ internal sealed class RangeScan(ReadStateHold read, RangeRequest request, ReadPo
         bool isPage = wanted is > 0 and < long.MaxValue && position.IsWholeRevision;
         byte[]? firstOfBatch = null, firstOfNextPage = null;
         int visited = 0, batchSize = FirstBatch;
-        foreach (KeyEntry key in read.Index.Range(start, below))
+        foreach (FoundKey key in read.Index.Range(start, below))
         {
             if (total is not null && (found >= wanted || More))
             {
@@ -190,7 +190,7 @@ internal sealed class RangeScan(ReadStateHold read, RangeRequest request, ReadPo
         return More ? revisions[..(int)Math.Min(room, revisions.Length)] : revisions;
     }
 
-    private bool Passes(in KeyEntry key, Revision revision) =>
+    private bool Passes(in FoundKey key, Revision revision) =>
         IsWithin(revision.Main, request.MinModRevision, request.MaxModRevision)
         && ((request.MinCreateRevision | request.MaxCreateRevision) == 0
             || IsWithin(read.GenerationOf(key, revision).Created, request.MinCreateRevision, request.MaxCreateRevision));
@@ -208,13 +208,13 @@ internal sealed class RangeScan(ReadStateHold read, RangeRequest request, ReadPo
     private readonly struct KeyBatch(bool keepsKeys)
     {
         private readonly List<Revision> _revisions = [];
-        private readonly List<KeyEntry>? _keys = keepsKeys ? [] : null;
+        private readonly List<FoundKey>? _keys = keepsKeys ? [] : null;
 
         public ReadOnlySpan<Revision> Revisions => CollectionsMarshal.AsSpan(_revisions);
 
-        public ReadOnlySpan<KeyEntry> Keys => CollectionsMarshal.AsSpan(_keys);
+        public ReadOnlySpan<FoundKey> Keys => CollectionsMarshal.AsSpan(_keys);
 
-        public void Add(in KeyEntry key, Revision revision)
+        public void Add(in FoundKey key, Revision revision)
         {
             _revisions.Add(revision);
             _keys?.Add(key);

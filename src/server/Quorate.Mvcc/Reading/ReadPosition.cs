@@ -18,7 +18,7 @@ internal readonly record struct ReadPosition(long Main, int Changes = int.MaxVal
     public long MaxCompaction => IsWholeRevision ? Main : Main - 1;
 
     /// <summary>Finds the revision that a key has at this moment. Returns false if the key does not exist then.</summary>
-    public bool TryGet(in KeyEntry key, out Revision revision)
+    public bool TryGet(in FoundKey key, out Revision revision)
     {
         bool exists = key.TryGet(Main, out revision);
         return revision.Main == Main && revision.Sub >= Changes ? key.TryGetBefore(Main, Changes, out revision) : exists;

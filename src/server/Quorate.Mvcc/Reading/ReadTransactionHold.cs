@@ -3,7 +3,7 @@ using Quorate.Storage.Bolt;
 namespace Quorate.Mvcc.Reading;
 
 /// <summary>Holds one committed state of the whole database, for a copy or a hash. It disposes the transaction.</summary>
-internal sealed class ReadTransactionHold(BoltReadTransaction transaction) : StateHold
+internal sealed class ReadTransactionHold(BoltReadTransaction transaction) : LongReadHold
 {
     private BoltReadTransaction? _transaction = transaction;
 

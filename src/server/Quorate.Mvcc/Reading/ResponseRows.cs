@@ -8,7 +8,7 @@ namespace Quorate.Mvcc.Reading;
 /// <summary>
 /// The key-value pairs that a range has found, in the order of the response. It knows their size without holding them.
 /// </summary>
-internal sealed class ResponseRows(ReadStateHold read, bool keysOnly)
+internal sealed class ResponseRows(MovableReadHold read, bool keysOnly)
 {
     /// <summary>The memory overhead of one chunk in bytes.</summary>
     private const int ChunkSize = 128;
@@ -53,7 +53,7 @@ internal sealed class ResponseRows(ReadStateHold read, bool keysOnly)
     /// The key of the first row, if the rows are those of consecutive existing keys at <paramref name="position"/>; otherwise
     /// null. With it, the chunk can find its revisions in the index again and need not store them.
     /// </param>
-    public void Add(ReadOnlySpan<Revision> revisions, ReadOnlySpan<KeyEntry> keys, ReadPosition position, byte[]? firstKey = null)
+    public void Add(ReadOnlySpan<Revision> revisions, ReadOnlySpan<FoundKey> keys, ReadPosition position, byte[]? firstKey = null)
     {
         if (revisions.IsEmpty)
         {
@@ -82,7 +82,7 @@ internal sealed class ResponseRows(ReadStateHold read, bool keysOnly)
 
     /// <summary>
     /// Removes the first pairs, at most <paramref name="maxCount"/>, and returns them as a new object. The caller must be inside
-    /// <see cref="StateHold.Enter"/>.
+    /// <see cref="LongReadHold.Enter"/>.
     /// </summary>
     /// <param name="maxSize">The size in bytes after which no more pairs are taken. The last pair may exceed it.</param>
     public ResponseRows SplitOff(long maxCount, long maxSize)

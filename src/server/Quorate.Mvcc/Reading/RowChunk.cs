@@ -30,11 +30,11 @@ internal sealed class RowChunk
     /// <summary>The next chunk of the response; null for the last one.</summary>
     public RowChunk? Next { get; set; }
 
-    /// <summary>The rows in the present view of their <see cref="ReadStateHold"/>; null if they have to be looked up.</summary>
+    /// <summary>The rows in the present view of their <see cref="MovableReadHold"/>; null if they have to be looked up.</summary>
     public Row[]? Rows { get; set; }
 
     /// <summary>
-    /// The next chunk in the list of those whose rows <c>ReadStateHold.Keep</c> has kept. The list lets the read drop all these
+    /// The next chunk in the list of those whose rows <c>MovableReadHold.Keep</c> has kept. The list lets the read drop all these
     /// rows when it leaves its view of the database.
     /// </summary>
     public RowChunk? NextKept { get; set; }
@@ -44,7 +44,7 @@ internal sealed class RowChunk
     /// on.
     /// </summary>
     /// <param name="keys">If not null, it receives the key of each row, but only when the index is walked.</param>
-    public Revision[] RevisionsIn(KeyIndexView index, KeyEntry[]? keys)
+    public Revision[] RevisionsIn(KeyIndexView index, FoundKey[]? keys)
     {
         if (Revisions is not null)
         {
@@ -53,7 +53,7 @@ internal sealed class RowChunk
 
         var revisions = new Revision[Count];
         int found = 0;
-        foreach (KeyEntry key in index.Range(FirstKey!, null))
+        foreach (FoundKey key in index.Range(FirstKey!, null))
         {
             keys?[found] = key;
             if (Position.TryGet(key, out revisions[found]) && ++found == Count)

@@ -7,7 +7,7 @@ namespace Quorate.Mvcc.Reading;
 /// </summary>
 /// <param name="skipped">The number of rows at the start of the first chunk that the cursor skips.</param>
 /// <param name="count">The number of rows that the cursor visits.</param>
-internal struct RowCursor(ReadStateHold read, RowChunk? first, int skipped, long count)
+internal struct RowCursor(MovableReadHold read, RowChunk? first, int skipped, long count)
 {
     /// <summary>
     /// How many rows ahead the cursor prefetches into the processor's cache. Rows are stored by revision, so those of
@@ -22,7 +22,7 @@ internal struct RowCursor(ReadStateHold read, RowChunk? first, int skipped, long
     public readonly bool HasRow => _left > 0;
 
     /// <summary>
-    /// The current row. The caller must be inside <see cref="StateHold.Enter"/>, and the row is valid only until the caller
+    /// The current row. The caller must be inside <see cref="LongReadHold.Enter"/>, and the row is valid only until the caller
     /// leaves that scope.
     /// </summary>
     public readonly Row Row => (_chunk!.Rows ?? read.Load(_chunk))[_index];

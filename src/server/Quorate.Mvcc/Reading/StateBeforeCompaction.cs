@@ -12,9 +12,9 @@ namespace Quorate.Mvcc.Reading;
 /// <param name="isDispatched">
 /// Returns whether <c>WatchHub</c> has passed on the events of all revisions up to that of the compaction.
 /// </param>
-internal sealed class StateBeforeCompaction(StateView view, Func<bool> isDispatched) : StateHold
+internal sealed class StateBeforeCompaction(StoreStateView view, Func<bool> isDispatched) : LongReadHold
 {
-    private StateView _view = view;
+    private StoreStateView _view = view;
     private bool _wasDispatched;
 
     public override BoltReadTransaction? Pages => _view.Rows?.Committed;
@@ -24,17 +24,17 @@ internal sealed class StateBeforeCompaction(StateView view, Func<bool> isDispatc
     /// <summary>
     /// Returns the kept state if the revision can be read from it; otherwise null. The caller must release the rows.
     /// </summary>
-    public StateView? Acquire(long revision)
+    public StoreStateView? Acquire(long revision)
     {
         using Lock.Scope step = Enter();
         return revision >= _view.Compacted && revision <= _view.Revision && _view.Rows?.TryAcquire() == true ? _view : null;
     }
 
     /// <summary>
-    /// <c>StateReclaimer</c> calls this periodically. It ends the hold one call after the events were found to be dispatched,
+    /// <c>LongReadLimiter</c> calls this periodically. It ends the hold one call after the events were found to be dispatched,
     /// which gives the streams that send them time to acquire the state.
     /// </summary>
-    public override bool Renew(in StateView newest)
+    public override bool Renew(in StoreStateView newest)
     {
         if (_wasDispatched)
         {

@@ -12,7 +12,7 @@ namespace Quorate.Mvcc.Reading;
 internal static class TxnComparisons
 {
     /// <summary>Returns the entries of the index that a comparison covers, including those of deleted keys.</summary>
-    public static IEnumerable<KeyEntry> KeysOf(Compare compare, KeyIndexView index)
+    public static IEnumerable<FoundKey> KeysOf(Compare compare, KeyIndexView index)
     {
         if (compare.RangeEnd.IsEmpty)
         {

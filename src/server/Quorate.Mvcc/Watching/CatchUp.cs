@@ -216,7 +216,7 @@ internal sealed class CatchUp(CallerWatchFeed feed)
     /// <param name="next">The revision from which the history was read for the watcher.</param>
     private void Deliver(Watcher watcher, long next, CatchUpBatch batch)
     {
-        OutputQueue queue = watcher.Stream.Queue;
+        WatchStreamSendQueue queue = watcher.Stream.Queue;
         if (batch.Error is { } error)
         {
             // The store could not be read, so fail the whole stream. The client reconnects and resumes at its last revision.

@@ -76,7 +76,8 @@ internal sealed class CatchUpBatch : IDisposable
     /// <summary>
     /// The first revision that the batch can read; watchers that need an earlier one are cancelled as compacted. It is the
     /// compaction revision of the view that is read (-1 if there was none), which may be an old view from
-    /// <see cref="CompactedHistory"/>. It is <c>Compacted + 1</c> if the events of a compacted revision do not fit into the heap.
+    /// <see cref="PreCompactionViews"/>. It is <c>Compacted + 1</c> if the events of a compacted revision do not fit into the
+    /// heap.
     /// </summary>
     public long First { get; private set; }
 
@@ -131,7 +132,7 @@ internal sealed class CatchUpBatch : IDisposable
         long start = Stopwatch.GetTimestamp();
         try
         {
-            ReaderView reading = hub.Keyspace.BeginRead();
+            IndexAndRowsView reading = hub.Keyspace.BeginRead();
             (BackendView Rows, long, long)? kept = _from < reading.Compacted ? hub.History.Find(_from) : null;
             try
             {
@@ -177,7 +178,7 @@ internal sealed class CatchUpBatch : IDisposable
         {
             // The first revision alone needs more than the reserved bytes. Release them, and ask for its measured size.
             Dispose();
-            if (_from <= Compacted && Through < Compacted && size > hub.Keyspace.Heap.RoomFor(HeapPart.Calls))
+            if (_from <= Compacted && Through < Compacted && size > hub.Keyspace.Heap.RoomFor(HeapConsumer.Calls))
             {
                 // That revision, Through + 1, is at or below the compaction, so the index may no longer have the keys that it
                 // deleted. Each event would then need a copy of its key, and the heap has no room for those. So treat the
@@ -207,7 +208,7 @@ internal sealed class CatchUpBatch : IDisposable
     private (long Size, long Sent) Collect(SegmentIndexCache segments, BackendView store, KeyIndexView keys, long room)
     {
         var found = new List<Interest>();
-        CompactEventStore? pages = null;
+        SharedEventStorage? pages = null;
         long last = 0, bytes = 0, size = 0, earlierSize = 0;
         int revisions = 0, rows = 0;
         Through = _last;

@@ -7,7 +7,7 @@ namespace Quorate.Mvcc.Watching;
 /// <remarks>
 /// One small request can delete any number of keys, and all members apply it at the same time. An object for each event could
 /// then exhaust the memory of all of them. So a list stores only its first events directly. The others are in a
-/// <c>CompactEventStore</c> (the "pages"), which the lists of all watched ranges share, and the list records only which runs of
+/// <c>SharedEventStorage</c> (the "pages"), which the lists of all watched ranges share, and the list records only which runs of
 /// them belong to it.
 /// </remarks>
 internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
@@ -17,10 +17,10 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
 
     private WatchEvent?[] _own = new WatchEvent[1];
     private int _ownCount;
-    private CompactEventStore? _pages;
+    private SharedEventStorage? _pages;
 
     /// <summary>
-    /// For each run of this list's events that are consecutive in the shared <c>CompactEventStore</c>: the index of its first
+    /// For each run of this list's events that are consecutive in the shared <c>SharedEventStorage</c>: the index of its first
     /// event in this list, and in that store.
     /// </summary>
     private List<(int Index, int InPages)>? _runs;
@@ -28,8 +28,8 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
     public int Count { get; private set; }
 
     /// <summary>
-    /// The object for which the memory budget is charged: the shared <c>CompactEventStore</c> if the list uses one, otherwise the
-    /// list itself.
+    /// The object for which the memory budget is charged: the shared <c>SharedEventStorage</c> if the list uses one, otherwise
+    /// the list itself.
     /// </summary>
     public SharedEvents Held => _pages ?? (SharedEvents)this;
 
@@ -55,8 +55,8 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
     /// The store that all lists of one revision, or of one read of the history, share. The caller passes the same variable for
     /// each list. It is null until the first list needs it.
     /// </param>
-    /// <param name="keys">The index in which deleted keys can be found, as for <see cref="CompactEventStore.Add"/>.</param>
-    public void Append(WatchEvent change, ref CompactEventStore? pages, KeyIndexView? keys = null)
+    /// <param name="keys">The index in which deleted keys can be found, as for <see cref="SharedEventStorage.Add"/>.</param>
+    public void Append(WatchEvent change, ref SharedEventStorage? pages, KeyIndexView? keys = null)
     {
         if (Count == _ownCount && Count < MostOwn && (Bytes < MostOwnBytes || !change.Change.IsDelete))
         {
@@ -64,7 +64,7 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
             return;
         }
 
-        pages ??= new CompactEventStore();
+        pages ??= new SharedEventStorage();
         pages.Bytes += _pages is null ? Bytes : 0;
         AppendPaged(change, pages, pages.Add(change, keys));
     }
@@ -136,7 +136,7 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
         (Count, Bytes) = (Count + 1, Bytes + change.Size);
     }
 
-    private void AppendPaged(WatchEvent change, CompactEventStore pages, int inPages)
+    private void AppendPaged(WatchEvent change, SharedEventStorage pages, int inPages)
     {
         if ((_runs ??= []) is not [.., var run] || run.InPages + Count - run.Index != inPages)
         {

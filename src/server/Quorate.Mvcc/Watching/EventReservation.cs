@@ -28,7 +28,7 @@ internal sealed class EventReservation
 
     /// <summary>Reserves memory for events, with their first holder. Returns null if the budget has no room now.</summary>
     /// <param name="holder">
-    /// The object that keeps the events. If it is an output queue, an eviction calls its <see cref="OutputQueue.Lose"/>.
+    /// The object that keeps the events. If it is an output queue, an eviction calls its <see cref="WatchStreamSendQueue.Lose"/>.
     /// </param>
     public static EventReservation? TryReserve(Account account, object holder, long bytes)
     {
@@ -75,13 +75,13 @@ internal sealed class EventReservation
 
     private void Evict()
     {
-        OutputQueue[] queues;
+        WatchStreamSendQueue[] queues;
         lock (_lock)
         {
-            queues = [.. _holders.Keys.OfType<OutputQueue>()];
+            queues = [.. _holders.Keys.OfType<WatchStreamSendQueue>()];
         }
 
-        foreach (OutputQueue queue in queues)
+        foreach (WatchStreamSendQueue queue in queues)
         {
             queue.Lose(this);
         }

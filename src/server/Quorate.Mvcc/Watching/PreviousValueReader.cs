@@ -9,7 +9,7 @@ namespace Quorate.Mvcc.Watching;
 /// </summary>
 internal sealed class PreviousValueReader : IDisposable
 {
-    private readonly ReadStateHold _read;
+    private readonly MovableReadHold _read;
     private readonly long _compacted;
 
     /// <param name="firstRevision">The revision of the oldest event.</param>
@@ -19,7 +19,7 @@ internal sealed class PreviousValueReader : IDisposable
     /// </param>
     public PreviousValueReader(Keyspace keyspace, long firstRevision, bool isLive = false)
     {
-        StateView view = keyspace.BeginRead().View;
+        StoreStateView view = keyspace.BeginRead().View;
         if (isLive && firstRevision <= view.Compacted
             && keyspace.OldStates.BeforeCompaction?.Acquire(firstRevision - 1) is { } earlier)
         {
@@ -28,7 +28,7 @@ internal sealed class PreviousValueReader : IDisposable
         }
 
         _compacted = view.Compacted;
-        _read = new ReadStateHold(keyspace.OldStates, view) { Holder = "watch with previous values" };
+        _read = new MovableReadHold(keyspace.OldStates, view) { Holder = "watch with previous values" };
         _read.Require(new ReadPosition(Math.Max(firstRevision - 1, _compacted)));
         _read.Register(keyspace.OldStates);
     }
@@ -43,7 +43,7 @@ internal sealed class PreviousValueReader : IDisposable
     /// Returns the encoded pair that an event has replaced; the same each time. It is empty if the key did not exist, or if the
     /// revision before the event was compacted before this object was created.
     /// </summary>
-    /// <exception cref="EtcdException"><see cref="StateReclaimer"/> has ended the read.</exception>
+    /// <exception cref="EtcdException"><see cref="LongReadLimiter"/> has ended the read.</exception>
     public ReadOnlySpan<byte> Of(WatchEvent change)
     {
         long at = change.Revision - 1;

@@ -6,7 +6,7 @@ namespace Quorate.Mvcc.Watching;
 internal abstract class SharedEvents
 {
     /// <summary>
-    /// The approximate memory use in bytes. It may be too high, because a <c>CompactEventStore</c> counts each event at its full
+    /// The approximate memory use in bytes. It may be too high, because a <c>SharedEventStorage</c> counts each event at its full
     /// size, even one that it stores compactly or has removed.
     /// </summary>
     public long Bytes { get; set; }
@@ -20,7 +20,7 @@ internal abstract class SharedEvents
     /// Adds a queue as a holder of the events, and charges them to the account unless they are charged already. Returns null if
     /// memory is short.
     /// </summary>
-    public EventReservation? TryHold(Account account, OutputQueue queue)
+    public EventReservation? TryHold(Account account, WatchStreamSendQueue queue)
     {
         lock (this)
         {

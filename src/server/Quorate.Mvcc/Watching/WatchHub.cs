@@ -71,10 +71,10 @@ public sealed class WatchHub
         _ownAccount = new Accounts(memory).Create();
         _dispatched = keyspace.Revision;
         Segments = new SegmentIndexCache(
-            _maxBytes = () => memory / 4 ?? keyspace.Heap.LimitOf(HeapPart.Events) / EventMemoryDivisor);
-        keyspace.Heap.Register(HeapPart.Watchers, () => _watcherBytes);
-        keyspace.Heap.Register(HeapPart.Events, () => _queue.Bytes + Segments.Bytes);
-        History = new CompactedHistory(keyspace,
+            _maxBytes = () => memory / 4 ?? keyspace.Heap.LimitOf(HeapConsumer.Events) / EventMemoryDivisor);
+        keyspace.Heap.Register(HeapConsumer.Watchers, () => _watcherBytes);
+        keyspace.Heap.Register(HeapConsumer.Events, () => _queue.Bytes + Segments.Bytes);
+        History = new PreCompactionViews(keyspace,
             (first, end) => Dispatched < end - 1 || Feeds().Any(feed => feed.MayRead(first, end)));
         keyspace.Compacting += OnCompacting;
         keyspace.Changed += Append;
@@ -108,7 +108,7 @@ public sealed class WatchHub
     /// <summary>Whether revisions wait in the queue. It takes no lock, so that health checks cannot block on it.</summary>
     internal bool HasUndispatched => !_queue.IsEmpty;
 
-    internal CompactedHistory History { get; }
+    internal PreCompactionViews History { get; }
 
     internal SegmentIndexCache Segments { get; }
 
@@ -427,7 +427,7 @@ public sealed class WatchHub
     private void Distribute(long revision, IReadOnlyList<Change> changes, List<CallerWatchFeed> idle, LeftOut leftOut = default)
     {
         Dictionary<WatchGroup, EventList>? several = null;
-        CompactEventStore? pages = null;
+        SharedEventStorage? pages = null;
         KeyIndexView keys = _keyspace.Keys;
         for (int index = 0; index < changes.Count; index++)
         {

@@ -35,7 +35,7 @@ public sealed class WatchStream : IDisposable
     internal WatchStream(CallerWatchFeed feed)
     {
         _feed = feed;
-        Queue = new OutputQueue(feed);
+        Queue = new WatchStreamSendQueue(feed);
     }
 
     /// <summary>The counter to which each watch that is created from now on is added, until that watch ends.</summary>
@@ -82,7 +82,7 @@ public sealed class WatchStream : IDisposable
 
     internal Dictionary<long, Watcher>.ValueCollection Watchers => _watchers.Values;
 
-    internal OutputQueue Queue { get; }
+    internal WatchStreamSendQueue Queue { get; }
 
     /// <summary>The watchers that will read from the store once the client has received everything in the queue.</summary>
     internal SortedSet<Watcher> Lagging { get; } = new(CatchUp.LeastBehindFirst);

@@ -8,7 +8,7 @@ namespace Quorate.Proxy.Api;
 /// in the budget, and gives gRPC's client the placeholder of <see cref="LargeMessageParser"/> instead.
 /// </summary>
 internal sealed class BudgetedResponseStream(Stream body, ResponseMemory memory, int maxMessageSize = int.MaxValue)
-    : AsyncReadStream
+    : AsyncReadOnlyStream
 {
     private readonly byte[] _prefix = new byte[5];
     private ReadOnlyMemory<byte> _unread;

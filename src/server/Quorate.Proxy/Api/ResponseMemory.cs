@@ -20,7 +20,7 @@ internal sealed class ResponseMemory : IDisposable
     /// The memory of a stream that the proxy is not reading, in bytes: the HTTP/2 window that the member may fill, and one piece
     /// that is being relayed.
     /// </summary>
-    public const int Window = StreamWindows.Narrow + Piece;
+    public const int Window = UpstreamWindowSizes.Narrow + Piece;
 
     private const int Piece = 32 * 1024;
 
@@ -71,7 +71,7 @@ internal sealed class ResponseMemory : IDisposable
     /// </summary>
     public bool MayRelay { get; init; }
 
-    /// <summary>The bytes that the <see cref="WideWindowPool"/> has reserved for the call.</summary>
+    /// <summary>The bytes that the <see cref="WideWindowConnectionPool"/> has reserved for the call.</summary>
     public int WideWindow { get; init; }
 
     /// <summary>
@@ -153,7 +153,7 @@ internal sealed class ResponseMemory : IDisposable
     /// header. They are the whole response, or the last piece of a relayed one. Returns null if the parsed message is complete,
     /// and on any further call.
     /// </summary>
-    public IBody? TakeEncoded() => Interlocked.Exchange(ref _encoded, null);
+    public IOutgoingBody? TakeEncoded() => Interlocked.Exchange(ref _encoded, null);
 
     /// <summary>
     /// Makes the client retry a read whose relayed response has broken off. A gRPC status cannot follow an incomplete message, so
@@ -246,7 +246,7 @@ internal sealed class ResponseMemory : IDisposable
     /// </summary>
     private async Task RelayAsync(Stream body, int size, GrpcCall call, CancellationToken cancellation)
     {
-        await ReserveAsync(Math.Clamp(size, Window, StreamWindows.Grown), cancellation).ConfigureAwait(false);
+        await ReserveAsync(Math.Clamp(size, Window, UpstreamWindowSizes.Grown), cancellation).ConfigureAwait(false);
         byte[] piece = new byte[Piece];
         MessagePrefix.Write(piece, size);
         for (int start = MessagePrefix.Length; ; start = 0)

@@ -20,7 +20,7 @@ namespace Quorate.Proxy.Api;
 /// deferred, it could release a lock that its client has meanwhile requested again.
 /// </remarks>
 /// <param name="mayRelay">Whether responses may pass through as bytes, because nothing in them is changed or checked.</param>
-internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRelay = false, WideWindowPool? wide = null)
+internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRelay = false, WideWindowConnectionPool? wide = null)
 {
     private static readonly string[] s_forwarded = ["token", "authorization", "hasleader", "client-api-version"];
 
@@ -191,7 +191,7 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         new(AccountOf(context), context.CancellationToken, context as GrpcCall)
         {
             MayRelay = mayRelay,
-            WideWindow = window is null ? 0 : StreamWindows.Wide,
+            WideWindow = window is null ? 0 : UpstreamWindowSizes.Wide,
             Type = context is GrpcCall ? typeof(T) : null,
             Prefix = _prefix,
         };

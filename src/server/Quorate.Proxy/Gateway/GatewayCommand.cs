@@ -62,7 +62,7 @@ internal static class GatewayCommand
 
         TimeSpan retry = options.RetryDelay;
         var gateway = new TcpGateway(listener, targets, retry > TimeSpan.Zero ? retry : s_defaultRetry, TimeProvider.System, log);
-        ProcessGuard.Start(log);
+        ProcessWatchdog.Start(log);
         SystemdNotifier.Notify(log);
         log.Info("ready to proxy client requests", ("endpoints", targets.Select(target => $"{target.Host}:{target.Port}")));
         await gateway.RunAsync(CancellationToken.None).ConfigureAwait(false);

@@ -19,7 +19,7 @@ internal static class GrpcProxyCommand
 
     private static async Task<int> StartAsync(GrpcProxyOptions options)
     {
-        StreamWindows.LimitGrowth();
+        UpstreamWindowSizes.LimitGrowth();
         const long MaxLeaseSeconds = 9_000_000_000;
         long ttl = options.ResolverTtlSeconds;
         string prefix = options.ResolverPrefix;
@@ -41,7 +41,7 @@ internal static class GrpcProxyCommand
 
         using var log = new EtcdLog(options.LogsDebug ? LogLevel.Debug : LogLevel.Info, ["default"], isConsole: false,
             TimeProvider.System);
-        ProcessGuard.Start(log);
+        ProcessWatchdog.Start(log);
         using var ending = new TerminationSignal();
         await using ProxyServer server = await ProxyServer.StartAsync(options, log, ending.Token).ConfigureAwait(false);
         log.Info("started gRPC proxy", ("address", options.Listen.Address));

@@ -30,7 +30,7 @@ internal sealed class GrpcProxyOptions(FlagReader flags)
 
     public ListenOptions Listen { get; } = new(flags);
 
-    public UpstreamOptions Upstream { get; } = new(flags);
+    public UpstreamFlags Upstream { get; } = new(flags);
 
     public DiscoveryOptions Discovery { get; } = new(flags);
 }

@@ -51,9 +51,9 @@ internal sealed class ProxyServer : IAsyncDisposable
 
     private ProxyServer(GrpcProxyOptions options, UpstreamSettings members, ListenerSettings clients, EtcdLog log)
     {
-        _client = members.CreateClient(StreamWindows.Narrow);
-        _renewing = members.CreateClient(StreamWindows.Narrow);
-        _wide = members.CreateClient(StreamWindows.Wide);
+        _client = members.CreateClient(UpstreamWindowSizes.Narrow);
+        _renewing = members.CreateClient(UpstreamWindowSizes.Narrow);
+        _wide = members.CreateClient(UpstreamWindowSizes.Wide);
 
         // The proxy must accept any request that it may forward to a member. If --max-send-bytes sets no limit, requests may have
         // up to 1 GiB, as far as the memory budget has room for them.
@@ -70,7 +70,7 @@ internal sealed class ProxyServer : IAsyncDisposable
         _http = new ProxyHttpEndpoints(_client, Keys, _metrics, options.ServesDiagnostics);
         _registration = new Registration(Keys, options.AdvertisedUrl, options.ResolverPrefix.TrimEnd('/'),
             TimeSpan.FromSeconds(options.ResolverTtlSeconds), log);
-        var lane = new WideWindowPool(prefix.Length > 0 ? _wide.InNamespace(prefix) : _wide, _accounts.Create());
+        var lane = new WideWindowConnectionPool(prefix.Length > 0 ? _wide.InNamespace(prefix) : _wide, _accounts.Create());
         var calls = new GrpcDispatcher(MakeMethods(lane, options.LogsCalls ? log : null).Methods);
         _http2 = new Http2Server(_http.HandleAsync,
             head => GrpcCallHeaders.IsGrpc(head.Find("content-type")) ? calls.Find(head) : null,
@@ -100,7 +100,7 @@ internal sealed class ProxyServer : IAsyncDisposable
             var gate = new TlsAcceptor(clients.Tls, "client", checksAddress: false, log);
             server._applications.Add(await listeners.StartAsync(clients.Urls, ListenerKind.Client, gate,
                 application => application.Run(server._http.HandleAsync),
-                takeHttp2: endpoint => Http2HandOver.Attach(endpoint, () => server._http2)).ConfigureAwait(false));
+                takeHttp2: endpoint => KestrelHttp2HandOver.Attach(endpoint, () => server._http2)).ConfigureAwait(false));
             if (clients.MetricsUrls.Count > 0)
             {
                 sockets.Bind(clients.MetricsUrls);
@@ -143,11 +143,11 @@ internal sealed class ProxyServer : IAsyncDisposable
     }
 
     /// <param name="log">The log for calls; null to log none.</param>
-    private GrpcMethodTable MakeMethods(WideWindowPool lane, EtcdLog? log)
+    private GrpcMethodTable MakeMethods(WideWindowConnectionPool lane, EtcdLog? log)
     {
         var upstream = new Upstream(Keys, _accounts, mayRelay: Keys == _client && !_client.Options.NeverReadsBackwards, lane);
         var cache = new RangeCache(_metrics, _accounts.Create(), TimeProvider.System);
-        var leader = new LeaderRequirement(_client, Supervisor);
+        var leader = new RequireLeaderEnforcer(_client, Supervisor);
         var methods = new GrpcMethodTable(method => new ProxyCallObserver(method, _maxRequestBytes, log));
         KV.BindService(methods, new KvProxy(upstream, cache));
         Watch.BindService(methods, new WatchProxy(upstream, new SharedWatches(_metrics), leader));

@@ -12,7 +12,7 @@ namespace Quorate.Proxy.Hosting;
 /// <summary>The configuration of the connections to the members.</summary>
 internal sealed record UpstreamSettings(EtcdClientOptions Options)
 {
-    public static async Task<UpstreamSettings> FromAsync(UpstreamOptions options, DiscoveryOptions discovery, EtcdLog log)
+    public static async Task<UpstreamSettings> FromAsync(UpstreamFlags options, DiscoveryOptions discovery, EtcdLog log)
     {
         IReadOnlyList<SrvMemberAddress> found = await MemberDiscovery.FindAsync(discovery).ConfigureAwait(false);
         IReadOnlyList<string> endpoints = found.Count > 0 ? [.. found.Select(target => target.Url)] : options.Endpoints.Value;
@@ -32,16 +32,18 @@ internal sealed record UpstreamSettings(EtcdClientOptions Options)
         });
     }
 
-    /// <param name="window">The initial HTTP/2 window of each stream in bytes: one of the <see cref="StreamWindows"/>.</param>
+    /// <param name="window">
+    /// The initial HTTP/2 window of each stream in bytes: one of the <see cref="UpstreamWindowSizes"/>.
+    /// </param>
     public EtcdClient CreateClient(int window) => new(Options with
     {
         WrapHandler = handler => new ResponseBudgetHandler(handler.WithWindow(window), Options.MaxReceiveBytes ?? int.MaxValue),
         Interceptors = [new LargeMessageParser()],
     });
 
-    private static EtcdClientOptions ToOptions(UpstreamOptions options, IReadOnlyList<string> endpoints)
+    private static EtcdClientOptions ToOptions(UpstreamFlags options, IReadOnlyList<string> endpoints)
     {
-        var settings = new ConnectionSettings
+        var settings = new ConnectionFlagValues
         {
             Endpoints = endpoints,
             CaFile = options.CaFile,

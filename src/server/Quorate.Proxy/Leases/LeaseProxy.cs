@@ -14,7 +14,7 @@ namespace Quorate.Proxy.Leases;
 /// The lease service of the proxy. It sends the renewals of many clients to a member over a few streams.
 /// </summary>
 /// <param name="renewing">The client for the streams of renewals.</param>
-internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCache cache, LeaderRequirement leader,
+internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCache cache, RequireLeaderEnforcer leader,
     Supervisor supervisor) : Lease.LeaseBase
 {
     /// <summary>
@@ -23,7 +23,7 @@ internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCa
     /// </summary>
     private const int Streams = 16;
 
-    private readonly RequestPipeline _pipeline = new();
+    private readonly PipelinedStreamHandler _pipeline = new();
 
     /// <summary>
     /// The shared streams to members. Clients that require a leader have separate ones, because a member ends such a stream when
@@ -63,8 +63,9 @@ internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCa
     {
         string caller = Upstream.CallerOf(context);
         Metadata headers = Upstream.HeadersOf(context);
-        bool requiresLeader = LeaderRequirement.IsRequiredBy(headers);
-        return _pipeline.RunAsync(StartNextAsync, LeaseTtlCorrection.Updater(id => StreamOf(id).RenewAsync(id, cancellation)),
+        bool requiresLeader = RequireLeaderEnforcer.IsRequiredBy(headers);
+        return _pipeline.RunAsync(StartNextAsync,
+            QueuedRenewalTtlCorrection.Updater(id => StreamOf(id).RenewAsync(id, cancellation)),
             responseStream, new CallMemory(upstream.AccountOf(context)), cancellation);
 
         async Task<Task<LeaseKeepAliveResponse>?> StartNextAsync(CancellationToken ending) =>

@@ -25,9 +25,10 @@ internal sealed class Registration(EtcdClient client, string address, string pre
             try
             {
                 await using EtcdSession session = await client.OpenSessionAsync(ttl, cancellation).ConfigureAwait(false);
-                string name = JsonSerializer.Serialize(new ProxyMetadata(HostName), ProxyJson.Plain.ProxyMetadata);
+                string name = JsonSerializer.Serialize(new RegistrationMetadata(HostName),
+                    RegistrationJsonContext.Plain.RegistrationMetadata);
                 byte[] entry = JsonSerializer.SerializeToUtf8Bytes(
-                    new RegistrationValue(0, address, name), ProxyJson.Plain.RegistrationValue);
+                    new RegistrationValue(0, address, name), RegistrationJsonContext.Plain.RegistrationValue);
                 await client.PutAsync($"{prefix}/{address}", entry, session.LeaseId, cancellation).ConfigureAwait(false);
                 log.Info("registered session with lease", ("addr", address), ("lease-ttl", (long)ttl.TotalSeconds));
                 using var ended = CancellationTokenSource.CreateLinkedTokenSource(cancellation, session.Lost);
@@ -61,9 +62,10 @@ internal sealed class Registration(EtcdClient client, string address, string pre
         {
             try
             {
-                RegistrationValue? entry = JsonSerializer.Deserialize(pair.Value.Span, ProxyJson.Plain.RegistrationValue);
+                RegistrationValue? entry =
+                    JsonSerializer.Deserialize(pair.Value.Span, RegistrationJsonContext.Plain.RegistrationValue);
                 string name = entry?.Metadata is { Length: > 0 } metadata
-                    ? JsonSerializer.Deserialize(metadata, ProxyJson.Plain.ProxyMetadata)?.Name ?? "" : "";
+                    ? JsonSerializer.Deserialize(metadata, RegistrationJsonContext.Plain.RegistrationMetadata)?.Name ?? "" : "";
                 found.Add((name, entry?.Addr ?? ""));
             }
             catch (JsonException)

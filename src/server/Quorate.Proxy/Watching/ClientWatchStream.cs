@@ -71,7 +71,7 @@ internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared,
         CancellationToken cancellation)
     {
         using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation, _oldToken.Token);
-        var resumable = responses as IResumableWriter;
+        var resumable = responses as IResumableStreamWriter;
         resumable?.MakeResumable();
         Task writing = WriteAsync(responses, ending.Token);
         Task reading = ReadAsync(requests, ending.Token);
@@ -261,7 +261,7 @@ internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared,
     {
         try
         {
-            Watcher[] named = [.. ProgressWatchIds.IdsOf(request).Select(_watchers.GetValueOrDefault).OfType<Watcher>()
+            Watcher[] named = [.. ProgressRequestTargets.IdsOf(request).Select(_watchers.GetValueOrDefault).OfType<Watcher>()
                 .Distinct()];
             await (named.Length == 0 ? SendProgressAsync([.. _watchers.Values], cancellation)
                 : Task.WhenAll(named.Select(watcher => SendProgressAsync(watcher, cancellation)))).ConfigureAwait(false);

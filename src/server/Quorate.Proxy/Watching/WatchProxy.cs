@@ -8,7 +8,7 @@ namespace Quorate.Proxy.Watching;
 /// <summary>
 /// The watch service of the proxy. Watchers of the same range share one watch at a member once they are up to date.
 /// </summary>
-internal sealed class WatchProxy(Upstream upstream, SharedWatches shared, LeaderRequirement leader) : Watch.WatchBase
+internal sealed class WatchProxy(Upstream upstream, SharedWatches shared, RequireLeaderEnforcer leader) : Watch.WatchBase
 {
     public override async Task Watch(IAsyncStreamReader<WatchRequest> requestStream,
         IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context)

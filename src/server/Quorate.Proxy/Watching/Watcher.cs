@@ -203,7 +203,7 @@ internal sealed class Watcher
         using var reader = new WatchReader(_stream.Client, request, memory.Token, _stream.Headers)
         {
             ReportsCreation = true,
-            RunsWithoutLeader = !LeaderRequirement.IsRequiredBy(_stream.Headers),
+            RunsWithoutLeader = !RequireLeaderEnforcer.IsRequiredBy(_stream.Headers),
         };
         using var caughtUp = CancellationTokenSource.CreateLinkedTokenSource(memory.Token);
         Task asking = Task.CompletedTask;

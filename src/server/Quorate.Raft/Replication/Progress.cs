@@ -67,7 +67,7 @@ public sealed class Progress(Inflights inflights, ulong next)
     /// The period in which the member has reported that it has nothing to write or apply, although it lacks entries that were
     /// sent to it; null if there is no such period now.
     /// </summary>
-    internal FollowerIdlePeriod? Idle { get; set; }
+    internal LaggingFollowerIdlePeriod? Idle { get; set; }
 
     /// <summary>
     /// The member's delay in acknowledging entries, in ticks: the longer of its last completed wait and the current one.

@@ -37,13 +37,13 @@ internal sealed class Applier : Worker
     /// <summary>From this cluster version on, no member proposes entries of the v2 API.</summary>
     private static readonly Version s_firstVersionWithoutV2 = new(3, 6);
 
-    private readonly WorkQueue<object> _queue = new();
+    private readonly PeekableQueue<object> _queue = new();
     private readonly List<PendingCall> _finished = [];
-    private readonly DatabaseCommitter _committer;
+    private readonly DatabaseWorker _committer;
     private readonly CommitBatchPolicy _batches;
     private readonly SnapshotManager _snapshots;
     private readonly CompactionSteps _compaction;
-    private readonly StoredIndexSchedule _storedIndex;
+    private readonly KeyIndexSaveSchedule _storedIndex;
     private readonly ConfigurationApplier _configuration;
     private readonly V2KeysGuard _v2;
     private readonly Backend _backend;
@@ -56,7 +56,7 @@ internal sealed class Applier : Worker
     private readonly AppliedIndexWaiters _waiters;
     private readonly CompletionRunner _completions;
     private readonly MemberState _state;
-    private readonly MemberLog _log;
+    private readonly MemberLogger _log;
     private readonly TimeProvider _time;
     private readonly long _quota;
     private readonly bool _checksAllInvariants;
@@ -66,7 +66,7 @@ internal sealed class Applier : Worker
     private long _ownEntries;
     private volatile bool _isApplying;
 
-    public Applier(MemberContext local, ReplicatedState stores, DatabaseCommitter committer, BootstrapResult start)
+    public Applier(MemberContext local, ReplicatedState stores, DatabaseWorker committer, BootstrapResult start)
         : base("applier")
     {
         ReplicatedState = stores;
@@ -77,7 +77,7 @@ internal sealed class Applier : Worker
         _v2 = new V2KeysGuard(local, stores.Cluster);
         _snapshots = new SnapshotManager(local, stores, start, _batches, _v2);
         _compaction = new CompactionSteps(local, stores, committer, _batches);
-        _storedIndex = new StoredIndexSchedule(local.Options, stores.Backend, stores.Keyspace, committer);
+        _storedIndex = new KeyIndexSaveSchedule(local.Options, stores.Backend, stores.Keyspace, committer);
         _configuration = new ConfigurationApplier(local, stores, start.Configuration);
         _backend = stores.Backend;
         _cluster = stores.Cluster;
@@ -156,7 +156,7 @@ internal sealed class Applier : Worker
 
     protected override bool IsShort => !_compaction.HasWork && !_batches.MustCommit
         && _queue.Count == 1 && _queue.TryPeek(out object? next) && next is IReadOnlyList<Entry> entries
-        && QuickEntryCheck.AreQuick(entries);
+        && InlineApplyPolicy.AreQuick(entries);
 
     /// <summary>
     /// Whether the next item is a received snapshot while a database commit is running. The snapshot replaces the database, so it
@@ -255,7 +255,7 @@ internal sealed class Applier : Worker
             mattersToCore |= Apply(entry);
             _applied = entry.Index;
             bytes += entry.Data.Length;
-            cost += EntryCost.Of(entry.Data.Length);
+            cost += EntryCostEstimator.Of(entry.Data.Length);
             _state.AppliedTerm = entry.Term;
 
             // Check after every entry, because even small entries can fill the batch of uncommitted changes: a put with
@@ -267,7 +267,7 @@ internal sealed class Applier : Worker
         }
 
         long end = _time.GetTimestamp();
-        cost = Math.Max(cost, EntryCost.Of(_time.GetElapsedTime(start, end)));
+        cost = Math.Max(cost, EntryCostEstimator.Of(_time.GetElapsedTime(start, end)));
         _batches.PublishBatchRoom();
         _waiters.SetApplied(_applied);
         ReleaseApplied(_finished);

@@ -17,7 +17,7 @@ namespace Quorate.Replication.Applying;
 /// The committer runs the waiting actions after that batch is durable, and before it commits another one.
 /// </remarks>
 /// <param name="describe">Returns the state at the last applied entry.</param>
-internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, DatabaseCommitter committer,
+internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, DatabaseWorker committer,
     Func<CapturedState> describe)
 {
     /// <summary>A batch is full, and is committed without further delay, once its changed rows take this many bytes.</summary>
@@ -165,7 +165,7 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
     /// <see cref="SmallBatchBytes"/>.
     /// </summary>
     private bool Exceeds(double share) => backend.Pending.CommitSize is > SmallBatchBytes and long size
-        && size > share * _options.Heap.LimitOf(HeapPart.Batches);
+        && size > share * _options.Heap.LimitOf(HeapConsumer.Batches);
 
     private bool TryFreeze(Action[] afterwards)
     {

@@ -10,7 +10,7 @@ namespace Quorate.Replication.Applying;
 /// Runs the applier's part of a compaction, which removes old revisions from the state in memory, in short steps between entries.
 /// The committer's part is to read the database and find the obsolete rows.
 /// </summary>
-internal sealed class CompactionSteps(MemberContext local, ReplicatedState stores, DatabaseCommitter committer,
+internal sealed class CompactionSteps(MemberContext local, ReplicatedState stores, DatabaseWorker committer,
     CommitBatchPolicy batches)
 {
     /// <summary>

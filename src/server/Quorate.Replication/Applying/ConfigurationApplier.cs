@@ -16,7 +16,7 @@ namespace Quorate.Replication.Applying;
 internal sealed class ConfigurationApplier(MemberContext local, ReplicatedState stores, ConfState initial)
 {
     private readonly ClusterStore _cluster = stores.Cluster;
-    private readonly MemberLog _log = local.Log;
+    private readonly MemberLogger _log = local.Log;
     private Configuration _configuration = Configuration.From(initial);
 
     public ConfState Current => _configuration.ToConfState();

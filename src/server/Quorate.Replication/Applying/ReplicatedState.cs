@@ -23,7 +23,7 @@ internal sealed class ReplicatedState
     /// </summary>
     private const int OldStateEighths = 7;
 
-    public ReplicatedState(Backend backend, ClusterStore cluster, MemberOptions options, MemberLog log, ulong id)
+    public ReplicatedState(Backend backend, ClusterStore cluster, MemberOptions options, MemberLogger log, ulong id)
     {
         bool StoresCheckpoints(ClusterView view) => options.LeaseCheckpointPersist || view.IsAtLeast(6);
 
@@ -37,14 +37,14 @@ internal sealed class ReplicatedState
         Keyspace = new Keyspace(backend, Leases, heap);
         Keyspace.OldStates.Supervisor = options.Supervisor;
         Keyspace.OldStates.PageLimit = () => SpaceOf(backend, options) / 8 * OldStateEighths;
-        Keyspace.OldStates.MemoryLimit = () => heap.LimitOf(HeapPart.OldStates);
+        Keyspace.OldStates.MemoryLimit = () => heap.LimitOf(HeapConsumer.OldStates);
         Keyspace.OldStates.Ended += (hold, reason) => log.Warn("ended a slow read that held an old state of the store",
             ("holder", hold.Holder), ("age", hold.Age), ("idle", hold.Idle), ("reason", reason));
         log.Info("kvstore restored", ("current-rev", Keyspace.Revision));
         Watches = new WatchHub(Keyspace) { Supervisor = options.Supervisor };
         var authOptions = new AuthOptions(options.AuthToken, TimeSpan.FromSeconds(options.AuthTokenTtl), options.BcryptCost)
         {
-            MaxTokenBytes = () => heap.LimitOf(HeapPart.Tokens),
+            MaxTokenBytes = () => heap.LimitOf(HeapConsumer.Tokens),
         };
         Auth = new AuthStore(backend, authOptions, options.Time) { OrdersByEnd = () => cluster.View.IsAtLeast(7) };
         Alarms = new AlarmStore(backend, id, options.NumberFileOf("alarm"));
@@ -55,11 +55,11 @@ internal sealed class ReplicatedState
         };
         cluster.Changed += (_, after) => Leases.StoresCheckpoints = StoresCheckpoints(after);
         MemoryQuota = new MemoryQuota(heap, Alarms, Auth);
-        heap.Register(HeapPart.Leases, () => Leases.Bytes);
-        heap.Register(HeapPart.Users, () => Auth.Bytes);
-        heap.Register(HeapPart.Tokens, () => Auth.TokenBytes);
-        heap.Register(HeapPart.Batches, () => backend.Pending.CommitSize + (backend.Frozen?.CommitSize ?? 0));
-        heap.Register(HeapPart.OldStates, () => Keyspace.OldStates.MemorySize);
+        heap.Register(HeapConsumer.Leases, () => Leases.Bytes);
+        heap.Register(HeapConsumer.Users, () => Auth.Bytes);
+        heap.Register(HeapConsumer.Tokens, () => Auth.TokenBytes);
+        heap.Register(HeapConsumer.Batches, () => backend.Pending.CommitSize + (backend.Frozen?.CommitSize ?? 0));
+        heap.Register(HeapConsumer.OldStates, () => Keyspace.OldStates.MemorySize);
     }
 
     public Backend Backend { get; }

@@ -16,7 +16,7 @@ namespace Quorate.Replication.Applying;
 /// so it is the same on every member. A request is either refused before it changes anything, or applied as a whole.
 /// </summary>
 internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor lessor, AuthStore auth, AlarmStore alarms,
-    ClusterStore cluster, MemberLog log)
+    ClusterStore cluster, MemberLogger log)
 {
     private static readonly IReadOnlyList<byte[]> s_noKeys = [];
 

@@ -25,7 +25,7 @@ internal sealed class SnapshotManager(MemberContext local, ReplicatedState store
 {
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;
-    private readonly MemberLog _log = local.Log;
+    private readonly MemberLogger _log = local.Log;
     private readonly SnapshotFiles _files = start.Snapshots;
     private readonly WriteAheadLog _wal = start.Wal;
     private ulong _snapshotIndex = start.SnapshotIndex;

@@ -17,7 +17,7 @@ internal sealed class V2KeysGuard(MemberContext local, ClusterStore cluster)
     /// </summary>
     public void Check(in Entry entry)
     {
-        if (!local.Options.DropsV2Keys && V2Keys.AreWrittenBy(entry))
+        if (!local.Options.DropsV2Keys && V2DataDetector.AreWrittenBy(entry))
         {
             StopOrReport("the cluster's log", entry.Index);
         }
@@ -25,7 +25,7 @@ internal sealed class V2KeysGuard(MemberContext local, ClusterStore cluster)
 
     public void Check(Snapshot snapshot)
     {
-        if (!local.Options.DropsV2Keys && V2Keys.AreIn(snapshot))
+        if (!local.Options.DropsV2Keys && V2DataDetector.AreIn(snapshot))
         {
             StopOrReport("the leader's snapshot", snapshot.Metadata.Index);
         }
@@ -37,9 +37,9 @@ internal sealed class V2KeysGuard(MemberContext local, ClusterStore cluster)
     /// </summary>
     private void StopOrReport(string place, ulong index)
     {
-        if (cluster.View.StatusOf(local.Id) != MembershipStatus.Started)
+        if (cluster.View.StatusOf(local.Id) != MemberIdStatus.Started)
         {
-            throw new MemberFailedException(V2Keys.Refusal(place));
+            throw new MemberFailedException(V2DataDetector.Refusal(place));
         }
 
         if (!_hasReported)
@@ -48,7 +48,7 @@ internal sealed class V2KeysGuard(MemberContext local, ClusterStore cluster)
             local.Options.Record.V2Loss.Write();
             local.Log.Error(
                 "ignored a write of the v2 API: this member lacks the key, and its snapshots delete it on other members",
-                ("found-in", place), ("index", index), ("remedy", V2Keys.Remedy));
+                ("found-in", place), ("index", index), ("remedy", V2DataDetector.Remedy));
         }
     }
 }

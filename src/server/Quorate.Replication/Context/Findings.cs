@@ -6,7 +6,7 @@ namespace Quorate.Replication.Context;
 /// The problems that the checks of this member have found. They are part of its verdict on the cluster's health, so <c>etcdctl
 /// member status</c>, the metrics and the console show them. Thread-safe.
 /// </summary>
-internal sealed class Findings(MemberLog log)
+internal sealed class Findings(MemberLogger log)
 {
     private readonly Lock _gate = new();
     private readonly Dictionary<string, Concern[]> _byCheck = [];

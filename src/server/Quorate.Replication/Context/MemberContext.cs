@@ -14,7 +14,7 @@ namespace Quorate.Replication.Context;
 /// What all parts of a running member share: its identity and settings, its view of the cluster, and the queues between its
 /// loops. It refers to none of those parts. Any thread may use it.
 /// </summary>
-internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStore cluster, LocalLineage lineage, MemberLog log)
+internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStore cluster, LocalLineage lineage, MemberLogger log)
 {
     private readonly TaskCompletionSource _ready = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private volatile CancellationTokenSource _nextLeader = new();
@@ -23,7 +23,7 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
 
     public MemberOptions Options => options;
 
-    public MemberLog Log => log;
+    public MemberLogger Log => log;
 
     public required IPeerTransport Transport { get; init; }
 

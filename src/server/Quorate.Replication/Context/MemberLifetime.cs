@@ -5,7 +5,7 @@ using Quorate.Replication.Queues;
 namespace Quorate.Replication.Context;
 
 /// <summary>Records whether a member is running, ending or has ended, and why. Any thread may end it.</summary>
-internal sealed class MemberLifetime(bool hasThreads, MemberLog log, Supervisor supervisor)
+internal sealed class MemberLifetime(bool hasThreads, MemberLogger log, Supervisor supervisor)
 {
     private readonly CancellationTokenSource _ending = new();
     private readonly TaskCompletionSource _running = new(TaskCreationOptions.RunContinuationsAsynchronously);

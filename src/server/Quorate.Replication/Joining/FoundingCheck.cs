@@ -41,7 +41,7 @@ internal static class FoundingCheck
 
         EndpointResult<WaitingMember>[] outcomes = await EndpointResult<WaitingMember>.OfAllAsync(network, own.JoinUrls,
             endpoint => network.DescribeAsync(endpoint, cancellation), cancellation).ConfigureAwait(false);
-        outcomes = [.. outcomes.GroupBy(each => each.Endpoint.Url).SelectMany(ofUrl => MemberAddresses.WithoutUnused(ofUrl,
+        outcomes = [.. outcomes.GroupBy(each => each.Endpoint.Url).SelectMany(ofUrl => MemberHostResolver.WithoutUnused(ofUrl,
             each => each.Endpoint.Address?.Contains(':') == true, each => each.Answer is not null))];
         if (outcomes.Select(each => each.Answer?.OtherData).Prepend(own.OtherData).OfType<string>().FirstOrDefault() is { } data)
         {

@@ -4,7 +4,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Joining;
 
 /// <summary>Repeats a step until the work is done. It pauses after a step that has to wait, and logs the reason.</summary>
-internal sealed class JoinRetryLoop(MemberOptions options, MemberLog log)
+internal sealed class JoinRetryLoop(MemberOptions options, MemberLogger log)
 {
     private static readonly TimeSpan s_shortestPause = TimeSpan.FromMilliseconds(25);
     private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(1);

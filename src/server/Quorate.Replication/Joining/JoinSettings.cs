@@ -26,7 +26,7 @@ internal sealed record JoinSettings(IReadOnlyList<string> Urls)
     public bool FollowsClusterVersion { get; init; } = true;
 
     /// <summary>
-    /// The names of those <c>SharedSettings.Protections</c> that the operator has explicitly set to false. The member may
+    /// The names of those <c>ClusterWideSettings.Protections</c> that the operator has explicitly set to false. The member may
     /// join without them even if the other members have them.
     /// </summary>
     public IReadOnlyList<string> WaivedProtections { get; init; } = [];

@@ -33,7 +33,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     };
 
     private readonly ClusterFinder _finder = new(network, transport);
-    private readonly MemberLog _log = new(options.Log);
+    private readonly MemberLogger _log = new(options.Log);
     private readonly string _run = NewToken(options.Random);
     private readonly Lock _gate = new();
     private volatile string? _obstacle = "is reading its data directory";
@@ -67,7 +67,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     /// </summary>
     public async Task<MemberOptions> PrepareAsync(CancellationToken cancellation)
     {
-        SpareDataFiles.In(_options).FinishDiscarding();
+        SpareLearnerData.In(_options).FinishDiscarding();
         if (settings.EmptyDirectoryWatcher is null && WriteAheadLog.Exists(_options.Files, _options.LogDirectory))
         {
             _obstacle = IsStarting;
@@ -104,7 +104,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         Supervisor tasks = member.Options.Supervisor;
         Task admitted =
             gate.IsColdStart ? tasks.RunAsync("admission", () => gate.AdmitAsync(member), member.Ending) : Task.CompletedTask;
-        Settled = new JoinCompletion(settings, member, network, transport, admitted).RunAsync();
+        Settled = new PostJoinReconciler(settings, member, network, transport, admitted).RunAsync();
         tasks.Run("join-checks", new JoinHostMonitor(settings, member, network, transport, gate).RunAsync, member.Ending);
         return member;
     }
@@ -122,7 +122,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     {
         if (stopped.HasHandedOver || (stopped is { WasRemoved: true, IsReplaced: false } && IsSpare(stopped)))
         {
-            SpareDataFiles.In(stopped.Options).Discard();
+            SpareLearnerData.In(stopped.Options).Discard();
             return stopped.Id;
         }
 
@@ -131,15 +131,15 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             return 0;
         }
 
-        SpareDataFiles.In(stopped.Options).DeleteLog();
+        SpareLearnerData.In(stopped.Options).DeleteLog();
         return stopped.Id;
     }
 
     /// <summary>
     /// Whether a member joined as a spare, and has not finished joining. The file <c>member/spare</c> holds its id until
-    /// <see cref="JoinCompletion"/> sees it in its intended role.
+    /// <see cref="PostJoinReconciler"/> sees it in its intended role.
     /// </summary>
-    public static bool IsSpare(Member member) => member.Options.CanBeSpare && SpareDataFiles.In(member.Options).IsOf(member.Id);
+    public static bool IsSpare(Member member) => member.Options.CanBeSpare && SpareLearnerData.In(member.Options).IsOf(member.Id);
 
     /// <summary>Whether a member's failure shows that an earlier member with its id had data which it lacks.</summary>
     internal static bool ShowsSpentId(Exception? failure) =>

@@ -13,9 +13,9 @@ namespace Quorate.Replication.Joining;
 /// <para>
 /// A process without data must never take an id whose votes or acknowledgements the cluster may have counted. It has forgotten
 /// them, so it could vote twice in a term, or help to elect a leader that lacks an acknowledged write. It therefore takes only
-/// the id of a learner that has never published its name. No quorum counts a learner, and <see cref="JoinCompletion"/> asks for
-/// the promotion only after the name is published. Any other id at this member's peer URL is removed, and a new one is added. The
-/// one exception is the second voter of a cluster of two; see <see cref="TryCompletePairAsync"/>.
+/// the id of a learner that has never published its name. No quorum counts a learner, and <see cref="PostJoinReconciler"/> asks
+/// for the promotion only after the name is published. Any other id at this member's peer URL is removed, and a new one is added.
+/// The one exception is the second voter of a cluster of two; see <see cref="TryCompletePairAsync"/>.
 /// </para>
 /// <para>
 /// An outdated member list could show an id as unused, so a majority of the voters must confirm what the list says about it. And
@@ -24,7 +24,7 @@ namespace Quorate.Replication.Joining;
 /// </para>
 /// </remarks>
 internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions options, IJoinNetwork network,
-    EmptyDirectoryWatcher directory, MemberLog log)
+    EmptyDirectoryWatcher directory, MemberLogger log)
 {
     private const string WaitsForCall = "waiting for the cluster to reach this member at its peer URL";
     private const string Remedy = "correct --initial-advertise-peer-urls, DNS, the firewall or the peer certificates";
@@ -126,7 +126,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
 
         if (_candidacy is not null)
         {
-            SpareDataFiles.In(options).Begin(own.Id);
+            SpareLearnerData.In(options).Begin(own.Id);
         }
 
         log.Info("joining the cluster as a learner", cluster, ("local-member-id", own.HexId),
@@ -179,7 +179,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
 
     private void CheckFitness(RemoteCluster[] voters)
     {
-        var capacity = HostCapacity.Of(Quota.Of(options.QuotaBackendBytes), FindFreeSpace(),
+        var capacity = HostCapacityCheck.Of(Quota.Of(options.QuotaBackendBytes), FindFreeSpace(),
             new HeapPlan(options.HeapLimit, options.MemoryBytes).DataLimit, voters.Select(voter => voter.Report));
         _candidacy?.Capacity = capacity;
         if (capacity.Obstacle.Length > 0)

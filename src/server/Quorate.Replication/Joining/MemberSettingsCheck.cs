@@ -59,8 +59,8 @@ internal sealed class MemberSettingsCheck(JoinSettings settings, MemberOptions o
                 "add that host to --peer-cert-file, or restart with a host of the certificate in --initial-advertise-peer-urls");
         }
 
-        string? flag = SharedSettings.Protections.Except(settings.WaivedProtections).FirstOrDefault(name =>
-            options.SharedSettings[name] == "false" && voters.Any(each => each.Settings[name] == "true")
+        string? flag = ClusterWideSettings.Protections.Except(settings.WaivedProtections).FirstOrDefault(name =>
+            options.ClusterWideSettings[name] == "false" && voters.Any(each => each.Settings[name] == "true")
             && !voters.Any(each => each.Settings[name] == "false"));
         return flag is null ? null : JoinWaitException.ForOperator("this member would expose the data of its cluster",
             $"the other members require certificates (--{flag}), and {options.Name} does not",

@@ -134,7 +134,7 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
     {
         if (decision == RivalDecision.GiveWay && !own.IsAlone)
         {
-            new MemberLog(options.Log).TryStore(Fences.NotStored,
+            new MemberLogger(options.Log).TryStore(Fences.NotStored,
                 () => _rival.Write(rival.Endpoint.Url, rival.Endpoint.Address ?? "", $"{rival.Answer}"));
         }
 
@@ -168,6 +168,7 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
 
     private Task<EndpointResult<HostState>[]> LookAsync(HostState own, TimeSpan timeout, CancellationToken cancellation) =>
         EndpointResult<HostState>.OfAllAsync(network, settings.Urls.Except(options.ClientUrls),
-            endpoint => new HostProbe(settings, own, network, transport).AskAsync(endpoint, timeout, cancellation), cancellation,
+            endpoint => new HostClusterProbe(settings, own, network, transport).AskAsync(endpoint, timeout, cancellation),
+            cancellation,
             endpoint => !endpoint.IsAmong(options.ClientUrls));
 }

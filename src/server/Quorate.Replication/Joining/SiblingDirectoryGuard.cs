@@ -19,7 +19,7 @@ internal sealed class SiblingDirectoryGuard(MemberOptions options)
         + "If that data is damaged or obsolete, or the member was removed, move it into a subfolder";
 
     private readonly IFileSystem _files = options.Files;
-    private readonly MemberLog _log = new(options.Log);
+    private readonly MemberLogger _log = new(options.Log);
     private readonly string _own = Path.TrimEndingDirectorySeparator(Path.GetFullPath(options.DataDirectory));
 
     /// <summary>

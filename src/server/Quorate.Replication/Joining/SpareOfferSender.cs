@@ -23,7 +23,7 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
 
     private static readonly TimeSpan s_checkInterval = TimeSpan.FromSeconds(30);
 
-    private readonly SpareDataFiles _copy = SpareDataFiles.In(options);
+    private readonly SpareLearnerData _copy = SpareLearnerData.In(options);
     private readonly HostDrainState _run = settings.Run ?? new HostDrainState(options.Time);
     private (SpareOfferRequest Offer, MemberListing Listing, List<MemberListing> Answers, long At)? _idle;
     private long? _needlessSince;
@@ -33,7 +33,7 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
     /// The obstacle or doubt that the last check of this host has found, such as too little memory, a voter that it cannot reach,
     /// or a failure given to <see cref="ReportAsync"/>. The next offer reports it to the voters.
     /// </summary>
-    public HostCapacity Capacity { get; set; } = new();
+    public HostCapacityCheck Capacity { get; set; } = new();
 
     /// <summary>
     /// Whether a spare that is not needed may just repeat its last offer, without reading the member list and checking its host
@@ -75,7 +75,7 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
         CancellationToken cancellation)
     {
         const int MaxLength = 600;
-        Capacity = new HostCapacity(string.Concat(failed.Explanation.EnumerateRunes().Take(MaxLength)));
+        Capacity = new HostCapacityCheck(string.Concat(failed.Explanation.EnumerateRunes().Take(MaxLength)));
         try
         {
             var offer = new SpareOfferRequest { Spare = Describe(), ClusterId = listing.ClusterId };

@@ -54,7 +54,7 @@ internal sealed record HostState(ulong ClusterId, Lineage? Lineage, IReadOnlyLis
             Removed = told.Report?.Removed ?? [],
             IsStarting = told.Report is { IsStarting: true },
             HasLeader = told.Report is not { KnowsLeader: false },
-            HasRemovedAsker = told.StatusOfAsker == MembershipStatus.Removed,
+            HasRemovedAsker = told.StatusOfAsker == MemberIdStatus.Removed,
         };
 
     public bool Lists(HostState host) => Members.Any(member => member.PeerUrls.Intersect(host.PeerUrls).Any());

@@ -10,7 +10,7 @@ namespace Quorate.Replication.Loop;
 /// for the timeout (spec 08 §11). Only the member loop uses this class.
 /// </summary>
 internal sealed class ForwardedProposals(MemberContext local, RaftNode node, LocalProposals proposals,
-    ConfigurationChanges changes)
+    ConfChangeProposer changes)
 {
     private const int MaxHeld = 4096;
 

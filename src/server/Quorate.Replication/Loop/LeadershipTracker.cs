@@ -25,7 +25,7 @@ namespace Quorate.Replication.Loop;
 /// </para>
 /// </remarks>
 internal sealed class LeadershipTracker(MemberContext local, RaftNode node, ILoopCallbacks owner, Lessor leases,
-    ReadIndexBatcher reads, ProposalQueue proposals)
+    ReadIndexBatcher reads, FairProposalScheduler proposals)
 {
     private readonly MemberState _state = local.State;
     private ulong _leadingTerm;

@@ -9,8 +9,8 @@ using Quorate.Replication.Queues;
 namespace Quorate.Replication.Loop;
 
 /// <summary>
-/// Gives the proposals of this member's callers to the core, in the order that the <see cref="ProposalQueue"/> decides, and
-/// repeats those that were lost with a leader. Only the member loop uses this class.
+/// Gives the proposals of this member's callers to the core, in the order that the <see cref="FairProposalScheduler"/> decides,
+/// and repeats those that were lost with a leader. Only the member loop uses this class.
 /// </summary>
 internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopCallbacks owner, PendingCallExpiry calls)
 {
@@ -21,11 +21,11 @@ internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopCa
     private readonly TimeProvider _time = local.Options.Time;
     private readonly ConcurrentQueue<PendingProposal> _arrived = local.Inbox.Proposals;
     private readonly ProposalTable _table = local.Queues.Proposals;
-    private readonly ProposalQueue _waiting = new(local.Options, calls.MayPropose);
+    private readonly FairProposalScheduler _waiting = new(local.Options, calls.MayPropose);
     private readonly List<Entry> _batch = [];
     private ulong _committed = node.LogEntries.Committed;
 
-    public ProposalQueue Queue => _waiting;
+    public FairProposalScheduler Queue => _waiting;
 
     /// <summary>
     /// Whether the core accepts proposals and there is room for them: a leader keeps everything in memory that it has proposed

@@ -5,7 +5,7 @@ namespace Quorate.Replication.Loop;
 /// next write of every caller. The limit, called the window, grows while it is full and a write takes less than about twice as
 /// long as it does on an idle log, and shrinks while a write takes longer. So it stays small with fast disks and nearby peers,
 /// and becomes large where latency is high and throughput needs many writes in flight. All sizes are in the unit of
-/// <see cref="Queues.EntryCost"/>.
+/// <see cref="Queues.EntryCostEstimator"/>.
 /// </summary>
 /// <param name="maxSize">Returns the size to which the window may grow now.</param>
 internal sealed class ProposalWindow(Func<long> maxSize)

@@ -37,7 +37,7 @@ internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedInd
     /// </summary>
     private ulong _committedAtStart;
 
-    public MemberLog? Log { get; init; }
+    public MemberLogger? Log { get; init; }
 
     /// <inheritdoc cref="Server.Replication.MemberOptions.ChecksAllInvariants"/>
     public bool ChecksAllInvariants { get; init; }

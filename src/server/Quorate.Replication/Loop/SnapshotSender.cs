@@ -19,7 +19,7 @@ internal sealed class SnapshotSender(MemberContext local, RaftNode node, Applier
     private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(16);
 
     private readonly TimeProvider _time = local.Options.Time;
-    private readonly MemberLog _log = local.Log;
+    private readonly MemberLogger _log = local.Log;
     private readonly HashSet<ulong> _underWay = [];
     private readonly Dictionary<ulong, (long Since, TimeSpan Pause)> _failed = [];
     private long _holdLogFrom;

@@ -28,7 +28,7 @@ namespace Quorate.Replication.Loop;
 /// </para>
 /// </remarks>
 internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPeerTransport transport, TimeProvider time,
-    MemberLog lines)
+    MemberLogger lines)
     : Worker("log-writer")
 {
     private static readonly TimeSpan s_slowSync = TimeSpan.FromSeconds(1);

@@ -42,14 +42,14 @@ public sealed record ClusterView(
         Learners = [.. Sorted.Where(member => member.IsLearner).Select(member => member.Id)],
     };
 
-    internal MembershipStatus StatusOf(ulong id)
+    internal MemberIdStatus StatusOf(ulong id)
     {
         if (Members.TryGetValue(id, out ClusterMember? member))
         {
-            return member.HasPublished ? MembershipStatus.Started : MembershipStatus.Added;
+            return member.HasPublished ? MemberIdStatus.Started : MemberIdStatus.Added;
         }
 
-        return Removed.Contains(id) ? MembershipStatus.Removed : MembershipStatus.Unlisted;
+        return Removed.Contains(id) ? MemberIdStatus.Removed : MemberIdStatus.Unlisted;
     }
 
     /// <summary>

@@ -97,7 +97,7 @@ internal static class EntryPayload
     {
         try
         {
-            return AliasingParser.Parse(data);
+            return ZeroCopyRequestParser.Parse(data);
         }
         catch (InvalidProtocolBufferException)
         {

@@ -96,7 +96,7 @@ internal static class MembershipReplay
             null when isPromotion && cluster.LearnersCalledVoters.Contains(id) =>
                 stored.Voters.Contains(id) || outcome.Removed.Contains(id),
             null => true,
-            _ => error.Kind == EtcdErrorKind.TooManyLearners && outcome.StatusOf(id) != MembershipStatus.Unlisted,
+            _ => error.Kind == EtcdErrorKind.TooManyLearners && outcome.StatusOf(id) != MemberIdStatus.Unlisted,
         };
         if (wasApplied)
         {

@@ -14,7 +14,7 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     internal Lineage? Lineage { get; init; }
 
     /// <summary>The reporting member's values of the flags that should be the same on all members.</summary>
-    internal SharedSettings Settings { get; init; }
+    internal ClusterWideSettings Settings { get; init; }
 
     /// <summary>The reporting member's report on its own health and connections; null if it sends none, like Go etcd.</summary>
     internal Protocol.Verdicts.ContactListResponse? Report { get; init; }
@@ -38,10 +38,10 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     /// What the reporting member knows about the member that asked, also from entries that it has not applied. Null if it does
     /// not say: etcd's members never do.
     /// </summary>
-    internal MembershipStatus? StatusOfAsker { get; init; }
+    internal MemberIdStatus? StatusOfAsker { get; init; }
 
     /// <summary>Whether the reporting member knows that the member which asked has run before.</summary>
-    internal bool HasSeenStart(ulong asker) => StatusOfAsker == MembershipStatus.Started
+    internal bool HasSeenStart(ulong asker) => StatusOfAsker == MemberIdStatus.Started
         || Members.Any(member => member.Id == asker && member.HasPublished);
 
     /// <summary>

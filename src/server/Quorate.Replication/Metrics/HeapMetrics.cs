@@ -11,7 +11,7 @@ internal static class HeapMetrics
     {
         registry.Gauge("quorate_memory_heap_limit_bytes", "The size of the heap that this member plans with.", () => heap.Heap);
         registry.Gauges("quorate_memory_used_bytes", "Memory that each part of this member holds, as it counts it.", ["part"],
-            () => Enum.GetValues<HeapPart>().Select(part =>
+            () => Enum.GetValues<HeapConsumer>().Select(part =>
                 (new[] { JsonNamingPolicy.SnakeCaseLower.ConvertName(part.ToString()) }, (double)heap.SizeOf(part))));
         registry.Gauge("quorate_memory_data_limit_bytes", "Memory that keys, leases and users may take on the smallest voter.",
             () => heap.ClusterLimit);

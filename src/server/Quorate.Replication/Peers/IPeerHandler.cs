@@ -43,8 +43,8 @@ public interface IPeerHandler
     /// Returns whether another member id is unlisted, added, started or removed, as far as this member knows; null if it cannot
     /// tell at present.
     /// </summary>
-    internal Task<MembershipStatus?> FindStatusAsync(ulong id, CancellationToken cancellation) =>
-        Task.FromResult<MembershipStatus?>(IsRemoved(id) ? MembershipStatus.Removed : MembershipStatus.Unlisted);
+    internal Task<MemberIdStatus?> FindStatusAsync(ulong id, CancellationToken cancellation) =>
+        Task.FromResult<MemberIdStatus?>(IsRemoved(id) ? MemberIdStatus.Removed : MemberIdStatus.Unlisted);
 
     /// <summary>
     /// The directory for databases of received snapshots. The file has to be complete before its message is passed to

@@ -23,7 +23,7 @@ internal sealed class Inbox
 
     public ConcurrentQueue<PendingProposal> Proposals { get; } = new();
 
-    public WorkQueue<PendingProposal> ConfigurationProposals { get; } = new();
+    public PeekableQueue<PendingProposal> ConfigurationProposals { get; } = new();
 
     /// <summary>
     /// Whether the member loop holds back entries or proposals until the applier has finished earlier ones. The applier must then

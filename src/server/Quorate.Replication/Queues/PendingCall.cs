@@ -24,7 +24,7 @@ internal abstract class PendingCall : IValueTaskSource<object>, IValueTaskSource
     public required CancellationToken Cancellation { get; init; }
 
     /// <summary>The client's call for which this proposal or read was made; null if none was given.</summary>
-    public ICall? Call { get; init; }
+    public IQueuedCall? Call { get; init; }
 
     /// <summary>Whether the caller has stopped waiting.</summary>
     public bool IsCancelled => Cancellation.IsCancellationRequested || Call is { IsCancelled: true };

@@ -22,7 +22,9 @@ internal sealed class PendingProposal : PendingCall
 
     public ProposalKind Kind { get; init; }
 
-    /// <summary>The <see cref="EntryCost"/> of the proposal, as estimated from the request before it is applied.</summary>
+    /// <summary>
+    /// The <see cref="EntryCostEstimator"/> of the proposal, as estimated from the request before it is applied.
+    /// </summary>
     public long Cost { get; init; }
 
     /// <summary>

@@ -10,7 +10,7 @@ internal sealed class LeadershipTransfer(MemberContext local)
 {
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;
-    private readonly MemberLog _log = local.Log;
+    private readonly MemberLogger _log = local.Log;
     private int _hasHandedOver;
 
     public async Task MoveLeaderAsync(ulong target, CancellationToken cancellation)

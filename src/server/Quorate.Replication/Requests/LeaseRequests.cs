@@ -33,9 +33,9 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
     /// <summary>
     /// Limits the renewals that are forwarded one by one, because each of them occupies a connection to the leader.
     /// </summary>
-    private readonly SlowStartLimiter _connections = new(local.Options.Time, local.ContinuationOptions);
+    private readonly SlowStartRequestLimiter _connections = new(local.Options.Time, local.ContinuationOptions);
 
-    public async Task<long> RenewAsync(long id, ICall? call, CancellationToken cancellation)
+    public async Task<long> RenewAsync(long id, IQueuedCall? call, CancellationToken cancellation)
     {
         long started = _time.GetTimestamp();
         if (_forwarder.IsAvailable && leases.Exists(id)
@@ -145,7 +145,7 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
         }
     }
 
-    private async Task<byte[]?> PostRenewalAsync(ClusterMember leader, long id, ICall? call, CancellationToken cancellation)
+    private async Task<byte[]?> PostRenewalAsync(ClusterMember leader, long id, IQueuedCall? call, CancellationToken cancellation)
     {
         await _connections.WaitAsync(call, cancellation).ConfigureAwait(false);
         try

@@ -12,8 +12,8 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
 {
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;
-    private readonly MemberLog _log = local.Log;
-    private readonly MembershipCheck _check = new(local);
+    private readonly MemberLogger _log = local.Log;
+    private readonly MembershipChangeCheck _check = new(local);
     private readonly PromotionCheck _promotion = new(local, reads);
     private readonly LeaderLocator _leader = new(local);
 

@@ -4,7 +4,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Requests;
 
 /// <summary>Adapts an <see cref="IProposalCallback"/> to the task of a proposal.</summary>
-internal sealed class ProposalCallbackAdapter(IProposalCallback callback) : ICall
+internal sealed class ProposalCallbackAdapter(IProposalCallback callback) : IQueuedCall
 {
     public Account? Account => null;
 

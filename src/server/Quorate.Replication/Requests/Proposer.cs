@@ -16,12 +16,12 @@ namespace Quorate.Replication.Requests;
 /// Turns requests into log entries and queues them for the member loop, unless the member is far behind or stopping. Any thread
 /// may use it.
 /// </summary>
-internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRules rules, ReadBarrier reads,
+internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmissionCheck rules, ReadBarrier reads,
     ReplicatedState stores)
 {
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;
-    private readonly MemberLog _log = local.Log;
+    private readonly MemberLogger _log = local.Log;
     private readonly MemberState _state = local.State;
     private readonly MemberLifetime _lifetime = local.Lifetime;
     private readonly ProposalTable _table = local.Queues.Proposals;
@@ -29,13 +29,14 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
 
     public ulong NextRequestId() => ids.Next();
 
-    public ValueTask<object> ProposeAsync(InternalRaftRequest request, CancellationToken cancellation, ICall? call = null) =>
+    public ValueTask<object> ProposeAsync(InternalRaftRequest request, CancellationToken cancellation,
+        IQueuedCall? call = null) =>
         rules.MustCheck(request)
             ? ProposeIfAllowedAsync(request, call, call?.CancellationToken ?? cancellation)
             : Propose(request, call, cancellation);
 
-    /// <summary>Proposes without checking the <see cref="ProposalRules"/>.</summary>
-    public ValueTask<object> Propose(InternalRaftRequest request, ICall? call, CancellationToken cancellation) =>
+    /// <summary>Proposes without checking the <see cref="ProposalAdmissionCheck"/>.</summary>
+    public ValueTask<object> Propose(InternalRaftRequest request, IQueuedCall? call, CancellationToken cancellation) =>
         Propose(request, null, 0, call, cancellation);
 
     /// <summary>
@@ -89,7 +90,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
         }
     }
 
-    private async ValueTask<object> ProposeIfAllowedAsync(InternalRaftRequest request, ICall? call,
+    private async ValueTask<object> ProposeIfAllowedAsync(InternalRaftRequest request, IQueuedCall? call,
         CancellationToken cancellation)
     {
         Exception? refusal = await rules.CheckAsync(request, reads.WaitAsync, cancellation).ConfigureAwait(false);
@@ -100,7 +101,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
     /// <param name="kind">
     /// The kind of a proposal that the member makes by itself; null to derive the kind from the request.
     /// </param>
-    private ValueTask<object> Propose(InternalRaftRequest request, ProposalKind? kind, ulong onlyInTerm, ICall? call,
+    private ValueTask<object> Propose(InternalRaftRequest request, ProposalKind? kind, ulong onlyInTerm, IQueuedCall? call,
         CancellationToken cancellation)
     {
         // A member with a lasting backlog of unapplied entries would answer too late. A refusal lets the client try another
@@ -139,14 +140,14 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
 
         Memory<byte> data = EntryAllocator.Allocate(size);
         request.WriteTo(data.Span);
-        long cost = EntryCost.Of(size, KeysOf(request));
+        long cost = EntryCostEstimator.Of(size, KeysOf(request));
         return Enqueue(new PendingProposal
         {
             Id = id,
             Request = request,
             Data = data,
             Cost = cost,
-            Kind = kind ?? EntryCost.KindOf(request, cost),
+            Kind = kind ?? EntryCostEstimator.KindOf(request, cost),
             OnlyInTerm = onlyInTerm,
             Call = call,
             Started = _time.GetTimestamp(),
@@ -156,7 +157,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
 
     private int KeysOf(InternalRaftRequest request) => request switch
     {
-        { Txn: { } txn } => EntryCost.KeysOf(txn),
+        { Txn: { } txn } => EntryCostEstimator.KeysOf(txn),
         { LeaseRevoke: { } revoke } => stores.Leases.CountKeys(revoke.ID),
         _ => 0,
     };
@@ -169,7 +170,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalRule
             Data = data,
             Type = type,
             Holds = holds,
-            Cost = EntryCost.Of(data.Length),
+            Cost = EntryCostEstimator.Of(data.Length),
             Kind = ProposalKind.Own,
             Started = _time.GetTimestamp(),
             Cancellation = cancellation,

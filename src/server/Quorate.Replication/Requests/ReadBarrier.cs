@@ -32,7 +32,7 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
     public ValueTask WaitAsync(CancellationToken cancellation) => Enqueue(null, false, null, cancellation)?.Done ?? default;
 
     /// <inheritdoc cref="Server.Replication.IMember.BeginReadBarrier"/>
-    public ValueTask<object> Begin(ICall? call, CancellationToken cancellation) =>
+    public ValueTask<object> Begin(IQueuedCall? call, CancellationToken cancellation) =>
         Enqueue(null, false, call, cancellation)?.Result ?? default;
 
     /// <summary>
@@ -65,7 +65,7 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
     /// <summary>
     /// Queues a read for the next ReadIndex request. Returns null instead if the local state can be read at once.
     /// </summary>
-    private PendingRead? Enqueue(TimeSpan? applyLimit, bool isForLeases, ICall? call, CancellationToken cancellation)
+    private PendingRead? Enqueue(TimeSpan? applyLimit, bool isForLeases, IQueuedCall? call, CancellationToken cancellation)
     {
         if (_state.CanReadLocally)
         {

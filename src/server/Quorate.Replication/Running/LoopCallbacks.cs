@@ -15,7 +15,7 @@ internal sealed class LoopCallbacks(MemberContext local, TickTasks tasks, LostDa
     /// <summary>How long a member still answers its peers after it has applied its own removal.</summary>
     private static readonly TimeSpan s_lingerAfterRemoval = TimeSpan.FromSeconds(1);
 
-    private readonly MembershipCheck _membership = new(local);
+    private readonly MembershipChangeCheck _membership = new(local);
 
     public event Action<ulong>? LeaderChanged;
 

@@ -246,12 +246,13 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
         _local.Supervisor.Observe("call", call.ReportAsync(_proposer.Propose(request, call, cancellation)));
     }
 
-    ValueTask<object> IMember.ProposeAsync(InternalRaftRequest request, ICall? call, CancellationToken cancellation) =>
+    ValueTask<object> IMember.ProposeAsync(InternalRaftRequest request, IQueuedCall? call, CancellationToken cancellation) =>
         _proposer.ProposeAsync(request, cancellation, call);
 
     public ValueTask ReadBarrierAsync(CancellationToken cancellation) => _reads.WaitAsync(cancellation);
 
-    ValueTask<object> IMember.BeginReadBarrier(ICall? call, CancellationToken cancellation) => _reads.Begin(call, cancellation);
+    ValueTask<object> IMember.BeginReadBarrier(IQueuedCall? call, CancellationToken cancellation) =>
+        _reads.Begin(call, cancellation);
 
     public Task WaitAppliedAsync(ulong index, CancellationToken cancellation) => _reads.WaitAppliedAsync(index, cancellation);
 
@@ -289,7 +290,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public Task<long> RenewLeaseAsync(long id, CancellationToken cancellation) =>
         _parts.Leases.RenewAsync(id, call: null, cancellation);
 
-    Task<long> IMember.RenewLeaseAsync(long id, ICall? call, CancellationToken cancellation) =>
+    Task<long> IMember.RenewLeaseAsync(long id, IQueuedCall? call, CancellationToken cancellation) =>
         _parts.Leases.RenewAsync(id, call, cancellation);
 
     public Task<LeaseTimeToLiveResponse> LeaseTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation) =>
@@ -330,10 +331,10 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     void IPeerHandler.ReportStranger(ulong id, IReadOnlyList<string> urls) => _parts.LostDataCheck.CheckUnknownPeer(id, urls);
 
-    Task<MembershipStatus?> IPeerHandler.FindStatusAsync(ulong id, CancellationToken cancellation) =>
+    Task<MemberIdStatus?> IPeerHandler.FindStatusAsync(ulong id, CancellationToken cancellation) =>
         _parts.Peers.FindStatusAsync(id, cancellation);
 
-    internal MembershipStatus? FindStanding(RaftLog log, ulong id) => _parts.Peers.FindStanding(log, id);
+    internal MemberIdStatus? FindStanding(RaftLog log, ulong id) => _parts.Peers.FindStanding(log, id);
 
     internal Task<T> OnLoopAsync<T>(Func<RaftNode, T> function, CancellationToken cancellation) =>
         _local.OnLoopAsync(function, cancellation);

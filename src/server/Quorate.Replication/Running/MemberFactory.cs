@@ -18,7 +18,7 @@ namespace Quorate.Replication.Running;
 /// </summary>
 internal sealed class MemberFactory(MemberOptions given, IPeerTransport transport) : IDisposable
 {
-    private readonly MemberLog _log = new(given.Log);
+    private readonly MemberLogger _log = new(given.Log);
     private BootstrapResult? _opened;
 
     /// <summary>
@@ -27,7 +27,7 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
     /// </summary>
     public MemberOptions Options { get; set; } = given with
     {
-        Files = new ReservingFileSystem(given.Files,
+        Files = new DiskFullRetryFileSystem(given.Files,
             new DiskSpaceReserve(given.Files, given.SnapshotDirectory, given.LogDirectory) { KeepsOldLog = given.MaxWals == 0 }),
         Heap = new HeapPlan(given.HeapLimit, given.MemoryBytes),
         Supervisor = given.Supervisor == Supervisor.Default ? new(given.Log, given.Time) : given.Supervisor,
@@ -43,7 +43,7 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
             IsRestart = start.IsRestart,
         };
         var parts = new MemberParts(local, start);
-        WalShortener.Shorten(Options.Files, Options.LogDirectory, start.Wal, start.Snapshots,
+        LowDiskWalTrimmer.Shorten(Options.Files, Options.LogDirectory, start.Wal, start.Snapshots,
             () => parts.Workers.Applier.Describe().ToSnapshot(), start.HardState);
         _opened = null;
         return (parts, start);

@@ -27,8 +27,8 @@ internal sealed class MemberParts
         var ids = new RequestIds(local.Id, options.Time.GetUtcNow());
         ReplicatedState stores = ReplicatedState = new(start.Backend, start.Cluster, options, local.Log, local.Id);
         RaftNode node = CreateNode(local, start);
-        options.Heap.Register(HeapPart.Log, () => node.LogEntries.Bytes);
-        var committer = new DatabaseCommitter(stores.Backend, stores.Keyspace, start.Snapshots, options, local.Log);
+        options.Heap.Register(HeapConsumer.Log, () => node.LogEntries.Bytes);
+        var committer = new DatabaseWorker(stores.Backend, stores.Keyspace, start.Snapshots, options, local.Log);
         var writer = new WalWriter(start.Wal, start.Snapshots, local.Transport, options.Time, local.Log)
         {
             Inbox = local.Inbox,
@@ -43,7 +43,7 @@ internal sealed class MemberParts
             ChecksAllInvariants = options.ChecksAllInvariants,
         };
         Reads = new ReadBarrier(local, batcher);
-        Proposer = new Proposer(local, ids, new ProposalRules(local, stores), Reads, stores);
+        Proposer = new Proposer(local, ids, new ProposalAdmissionCheck(local, stores), Reads, stores);
 
         var checkpoints = new LeaseCheckpoints(local, stores.Leases, Proposer);
         Progress = new ProgressMonitor(local, writer, applier, committer);
@@ -62,7 +62,7 @@ internal sealed class MemberParts
         DrainHandler = new DrainHandler(local, seats, Reads);
         Leadership = new LeadershipTransfer(local);
         Leases = new LeaseRequests(local, stores.Leases, checkpoints, Reads);
-        Maintenance = new DatabaseMaintenance(local, stores.Backend, applier, committer);
+        Maintenance = new SnapshotAndDefragRequests(local, stores.Backend, applier, committer);
         PeerPoller = new PeerPoller(local, LostDataCheck, lineage => applier.Call(() => start.Lineage.Learn(lineage)));
         DivergenceCheck = new DivergenceCheck(local, stores, Reads);
         DivergenceCheck.Recall();
@@ -103,7 +103,7 @@ internal sealed class MemberParts
 
     public LeaseRequests Leases { get; }
 
-    public DatabaseMaintenance Maintenance { get; }
+    public SnapshotAndDefragRequests Maintenance { get; }
 
     public ProgressMonitor Progress { get; }
 

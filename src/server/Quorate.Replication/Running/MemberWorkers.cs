@@ -14,10 +14,10 @@ namespace Quorate.Replication.Running;
 /// Starts, steps and stops the four loops of a member: the member loop, the log writer, the applier and the committer.
 /// </summary>
 internal sealed class MemberWorkers(MemberContext local, MemberLoop loop, WalWriter writer, Applier applier,
-    DatabaseCommitter committer)
+    DatabaseWorker committer)
 {
     private readonly MemberOptions _options = local.Options;
-    private readonly MemberLog _log = local.Log;
+    private readonly MemberLogger _log = local.Log;
     private readonly CompletionRunner _completions = local.Queues.Completions;
     private readonly Worker[] _workers = [loop, writer, applier, committer];
 

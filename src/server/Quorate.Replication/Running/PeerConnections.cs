@@ -10,7 +10,7 @@ namespace Quorate.Replication.Running;
 /// <summary>Keeps the transport's list of peers up to date, and handles the peers' messages and questions.</summary>
 internal sealed class PeerConnections(MemberContext local, LostDataCheck lostData)
 {
-    private readonly MemberLog _log = local.Log;
+    private readonly MemberLogger _log = local.Log;
     private readonly IPeerTransport _transport = local.Transport;
 
     /// <param name="remotes">
@@ -39,8 +39,8 @@ internal sealed class PeerConnections(MemberContext local, LostDataCheck lostDat
         }
     }
 
-    public async Task<MembershipStatus?> FindStatusAsync(ulong id, CancellationToken cancellation) =>
-        local.Cluster.StatusOf(id) is var known and (MembershipStatus.Started or MembershipStatus.Removed)
+    public async Task<MemberIdStatus?> FindStatusAsync(ulong id, CancellationToken cancellation) =>
+        local.Cluster.StatusOf(id) is var known and (MemberIdStatus.Started or MemberIdStatus.Removed)
             ? known
             : await local.OnLoopAsync(node => FindStanding(node.LogEntries, id), cancellation).ConfigureAwait(false);
 
@@ -48,10 +48,10 @@ internal sealed class PeerConnections(MemberContext local, LostDataCheck lostDat
     /// Returns the status of a member according to the applied membership. It also counts as started if an unapplied entry
     /// publishes its name. Returns null if such an entry could be hidden in a received snapshot that is not applied yet.
     /// </summary>
-    public MembershipStatus? FindStanding(RaftLog log, ulong id)
+    public MemberIdStatus? FindStanding(RaftLog log, ulong id)
     {
-        MembershipStatus applied = local.Cluster.StatusOf(id);
-        if (applied is MembershipStatus.Started or MembershipStatus.Removed)
+        MemberIdStatus applied = local.Cluster.StatusOf(id);
+        if (applied is MemberIdStatus.Started or MemberIdStatus.Removed)
         {
             return applied;
         }
@@ -66,7 +66,7 @@ internal sealed class PeerConnections(MemberContext local, LostDataCheck lostDat
             if (log[index] is { Type: EntryType.Normal } entry
                 && EntryPayload.ReadMembership(entry.Data)?.ClusterMemberAttrSet?.MemberID == id)
             {
-                return MembershipStatus.Started;
+                return MemberIdStatus.Started;
             }
         }
 

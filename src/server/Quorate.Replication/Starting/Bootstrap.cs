@@ -16,7 +16,7 @@ namespace Quorate.Replication.Starting;
 /// Starts a member (spec 04 §8, 05 §7). If there is a log, the member continues from it; otherwise it forms a new cluster or
 /// joins an existing one. Throws a <see cref="BootstrapException"/> if that is impossible.
 /// </summary>
-internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport, MemberLog log)
+internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport, MemberLogger log)
 {
     private readonly IFileSystem _files = options.Files;
     private readonly LineageFile _lineage = options.Record.Lineage;
@@ -296,9 +296,9 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
 
     private void CheckV2Keys(Snapshot? snapshot, List<Entry> entries)
     {
-        if (!options.DropsV2Keys && !options.Record.V2Loss.Exists && V2Keys.AreIn(snapshot, entries))
+        if (!options.DropsV2Keys && !options.Record.V2Loss.Exists && V2DataDetector.AreIn(snapshot, entries))
         {
-            throw new BootstrapException(V2Keys.Refusal($"the data directory {options.DataDirectory}"));
+            throw new BootstrapException(V2DataDetector.Refusal($"the data directory {options.DataDirectory}"));
         }
     }
 

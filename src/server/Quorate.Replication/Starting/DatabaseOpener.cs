@@ -7,7 +7,7 @@ using Quorate.Storage.Bolt;
 namespace Quorate.Replication.Starting;
 
 /// <summary>Opens the database of a member at its start.</summary>
-internal sealed class DatabaseOpener(MemberOptions options, MemberLog log)
+internal sealed class DatabaseOpener(MemberOptions options, MemberLogger log)
 {
     private bool _loggedWait;
 

@@ -14,7 +14,7 @@ namespace Quorate.Replication.Starting;
 /// Replaces a damaged database by a copy from another member. The member's votes and acknowledged entries are in its log, which
 /// is intact, so it can continue under the same id, as after a snapshot from the leader.
 /// </summary>
-internal sealed class DatabaseRepair(MemberOptions options, IPeerTransport transport, MemberLog log, LineageFile lineage)
+internal sealed class DatabaseRepair(MemberOptions options, IPeerTransport transport, MemberLogger log, LineageFile lineage)
 {
     private static readonly TimeSpan s_queryTimeout = TimeSpan.FromSeconds(1);
 

@@ -62,7 +62,7 @@ public sealed record DirectoryReport
     public IReadOnlyList<ulong> Voters => Cluster.ToConfState().Voters;
 
     /// <summary>Number of entries after the newest snapshot that only etcd 3.4 and 3.5 can apply.</summary>
-    internal int OldRequests => Entries.Count(V2Keys.IsRequestFor);
+    internal int OldRequests => Entries.Count(V2DataDetector.IsRequestFor);
 
     /// <summary>Whether Quorate has ignored keys of the v2 API while it served, so that they do not prevent its start.</summary>
     internal bool HasIgnoredOldKeys { get; private init; }
@@ -238,7 +238,7 @@ public sealed record DirectoryReport
                 backend.ReadMeta(MetaKeys.StorageVersion))),
             OldEntries = contents.Entries.Count(entry => entry.Type == EntryType.Normal
                 && EntryPayload.TryReadId(entry.Data.Span, out _, out bool isOld) && isOld),
-            HasOldKeys = V2Keys.AreIn(before.Snapshot, contents.Entries),
+            HasOldKeys = V2DataDetector.AreIn(before.Snapshot, contents.Entries),
             HasIgnoredOldKeys = record.V2Loss.Exists,
             Lineage = record.Lineage.Read(),
             IsFenced = record.Lineage.ReadFence() is not null,

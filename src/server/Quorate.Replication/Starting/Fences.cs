@@ -13,7 +13,7 @@ namespace Quorate.Replication.Starting;
 /// reason not to start follows the first line of <c>member/history</c>, and a reason not to serve clients is in
 /// <c>member/diverged</c>.
 /// </summary>
-internal sealed class Fences(MemberOptions options, MemberLog log)
+internal sealed class Fences(MemberOptions options, MemberLogger log)
 {
     public const string NotStored = "failed to record that this member must not serve; do not restart it";
 

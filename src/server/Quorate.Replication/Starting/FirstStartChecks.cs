@@ -5,7 +5,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Starting;
 
 /// <summary>Checks whether a first start can form or join the configured cluster (spec 04 §8.3, §8.5, 06 §7.3).</summary>
-internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport transport, MemberLog log)
+internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport transport, MemberLogger log)
 {
     private readonly InitialCluster _initial = new(options.InitialCluster);
     private readonly string[] _otherUrls = [.. options.InitialCluster.Where(member => member.Name != options.Name)

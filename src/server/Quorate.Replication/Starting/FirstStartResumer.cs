@@ -8,7 +8,7 @@ namespace Quorate.Replication.Starting;
 /// Completes a first start that was interrupted after the log was created and before its first write. If that were treated as a
 /// restart, the member would know no other members and wait for a leader forever.
 /// </summary>
-internal sealed class FirstStartResumer(MemberOptions options, MemberLog log, FirstStartChecks checks)
+internal sealed class FirstStartResumer(MemberOptions options, MemberLogger log, FirstStartChecks checks)
 {
     /// <summary>
     /// Completes the first start if the log shows that it was interrupted; otherwise returns the start unchanged.

@@ -15,7 +15,7 @@ namespace Quorate.Replication.Upkeep;
 internal sealed class MemberPublisher(MemberContext local, Proposer proposer)
 {
     private readonly MemberOptions _options = local.Options;
-    private readonly MemberLog _log = local.Log;
+    private readonly MemberLogger _log = local.Log;
     private readonly PeerVersions _versions = new(local);
     private Task _attempt = Task.CompletedTask;
 

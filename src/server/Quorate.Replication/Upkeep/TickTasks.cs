@@ -22,7 +22,7 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
 
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;
-    private readonly MemberLog _log = local.Log;
+    private readonly MemberLogger _log = local.Log;
     private readonly MemberPublisher _publisher = new(local, proposer);
     private readonly ClusterVersionUpdater _clusterVersion = new(local, proposer);
     private readonly StorageVersionUpdater _storageVersion = new(local, applier);

@@ -63,7 +63,7 @@ public sealed partial class EtcdApi
     /// Configures how a listener's Kestrel server decodes request headers, so that it accepts those that etcd accepts.
     /// </summary>
     public void AddTo(IServiceCollection services) =>
-        services.Configure<KestrelServerOptions>(kestrel => kestrel.RequestHeaderEncodingSelector = HeaderDecoding.Of!);
+        services.Configure<KestrelServerOptions>(kestrel => kestrel.RequestHeaderEncodingSelector = LenientHeaderEncodings.Of!);
 
     /// <summary>Handles all requests of a listener that no earlier middleware has handled.</summary>
     /// <param name="mayAnswerDirectly">Whether gRPC calls may bypass the application's other middleware.</param>
@@ -104,7 +104,7 @@ public sealed partial class EtcdApi
     /// Makes Quorate's own HTTP/2 server handle the HTTP/2 connections of an endpoint that serves gRPC. Kestrel handles all other
     /// connections.
     /// </summary>
-    public void TakeHttp2(ListenOptions endpoint) => Http2HandOver.Attach(endpoint, () => _http2);
+    public void TakeHttp2(ListenOptions endpoint) => KestrelHttp2HandOver.Attach(endpoint, () => _http2);
 
     /// <summary>Handles a request to a metrics listener, which serves only metrics and health.</summary>
     public async Task HandleMetricsPortAsync(HttpContext context)

@@ -28,7 +28,7 @@ public sealed partial class ServiceContext
     /// </summary>
     /// <param name="learnerMay">Whether learners also serve this call.</param>
     public void CheckCall(ServerCallContext call, bool learnerMay = false) =>
-        new CallRules(learnerMay ? "/etcdserverpb.KV/Range" : "/etcdserverpb.KV/Put", this).CheckMember(null, call);
+        new CheckedCallRunner(learnerMay ? "/etcdserverpb.KV/Range" : "/etcdserverpb.KV/Put", this).CheckMember(null, call);
 
     public async ValueTask CheckCallerAsync(ServerCallContext call)
     {

@@ -105,12 +105,12 @@ public static partial class EtcdProgram
 
         LogRunning(log, arguments);
         SettingWarnings.WriteFlagWarnings(options, log);
-        ProcessGuard.Start(log);
+        ProcessWatchdog.Start(log);
         try
         {
             return await ServeAsync(options, log).ConfigureAwait(false);
         }
-        catch (OutOfMemoryException error) when (ProcessGuard.Current is { } guard)
+        catch (OutOfMemoryException error) when (ProcessWatchdog.Current is { } guard)
         {
             guard.Exit("main", error);
             return Failed;
@@ -254,7 +254,7 @@ public static partial class EtcdProgram
 
     private static void LogRunning(EtcdLog log, string[] arguments) =>
         log.Info("Running: ", ("args", (string[])["etcd", .. Secrets.Hide(arguments)]),
-            ("quorate-version", QuorateBuild.Current.Version), ("git-sha", QuorateBuild.Current.CommitOrUnknown));
+            ("quorate-version", QuorateBuildInfo.Current.Version), ("git-sha", QuorateBuildInfo.Current.CommitOrUnknown));
 
     private static void LogInvalidFlags(EtcdLog log, string[] arguments, OptionsException error)
     {

@@ -29,7 +29,8 @@ public sealed partial class EtcdServer
     /// Until then it may discard its data and go back to waiting, so it serves no clients. For any other member, the task is
     /// already complete.
     /// </param>
-    internal async Task ServeAsync(HttpListeners listeners, PeerListener peerSide, InterimListeners waiting, TlsSettings tls,
+    internal async Task ServeAsync(HttpListeners listeners, PeerListener peerSide, InterimListeners waiting,
+        TlsSettingsFactory tls,
         OperationsOptions operations, PeerTransport transport, Task seated, CancellationToken cancellation)
     {
         _member.Options.Metrics.Attach(_member);
@@ -117,12 +118,12 @@ public sealed partial class EtcdServer
 
     /// <summary>Creates the client listeners while the member is still starting, which saves time.</summary>
     /// <returns>A function that starts them.</returns>
-    private Func<Task> PrepareClients(HttpListeners listeners, TlsSettings tls)
+    private Func<Task> PrepareClients(HttpListeners listeners, TlsSettingsFactory tls)
     {
         IReadOnlyList<EtcdUrl> http = _options.Member.ListenClientHttpUrls.Value;
         var gate = new TlsAcceptor(tls.Clients, "client", checksAddress: false, _log)
         {
-            SharesContext = ProcessGuard.OwnsProcess && tls.Peers is { DemandsCertificate: true } or { IsConfigured: false },
+            SharesContext = ProcessWatchdog.OwnsProcess && tls.Peers is { DemandsCertificate: true } or { IsConfigured: false },
         };
         if (ServesDiagnostics)
         {

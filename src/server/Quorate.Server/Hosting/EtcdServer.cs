@@ -44,13 +44,13 @@ public sealed partial class EtcdServer : IAsyncDisposable
         _member = member;
         _options = options;
         _log = log;
-        _services = new ServiceContext(member, ComponentOptions.ForApi(options) with { Audit = audit });
+        _services = new ServiceContext(member, ComponentOptionsFactory.ForApi(options) with { Audit = audit });
         _api = new EtcdApi(_services, member.Options.Metrics);
         Supervisor.RegisterMetrics(member.Options.Metrics.Registry);
         MemoryBudgetMetrics.Register(member.Options.Metrics.Registry, _services.Accounts.Budget);
         member.Options.Metrics.Registry
             .Gauges("quorate_build_info", "Quorate's version and commit, as labels, with the value 1.", "commit", "version")
-            .With(QuorateBuild.Current.CommitOrUnknown, QuorateBuild.Current.Version).Set(1);
+            .With(QuorateBuildInfo.Current.CommitOrUnknown, QuorateBuildInfo.Current.Version).Set(1);
         member.Options.Metrics.Registry.Counter("quorate_audit_records_lost_total",
             "Records that could not be written to the audit log.", () => audit?.Lost ?? 0);
         _tracing = options.Tracing.Enable.Value ? new Tracing(options.Tracing, log) : null;

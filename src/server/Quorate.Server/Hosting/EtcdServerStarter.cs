@@ -85,7 +85,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     {
         FairScheduler.Shared.Prepare();
         PasswordWork.Prepare();
-        ProcessGuard.Current?.Resume();
+        ProcessWatchdog.Current?.Resume();
         using var sockets = new BoundSockets(flags.Member.SocketReusePort.Value);
         try
         {
@@ -114,14 +114,14 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         given.Validate(log);
         if (given.Join.IsUsed)
         {
-            new SpareDataFiles(LocalFileSystem.Instance, given.DataDirectory, given.WalDirectory).FinishDiscarding();
+            new SpareLearnerData(LocalFileSystem.Instance, given.DataDirectory, given.WalDirectory).FinishDiscarding();
         }
 
         _empty ??= given.Join.IsUsed ? EmptyDirectoryWatcher.Find(given.DataDirectory, given.WalDirectory) : null;
         EtcdOptions unbound = await ChooseAddressesAsync(given, cancellation).ConfigureAwait(false);
         DataDirectorySetup.Inspect(unbound.DataDirectory, log);
 
-        var tls = new TlsSettings(unbound, log);
+        var tls = new TlsSettingsFactory(unbound, log);
         (TlsFiles peerTls, TlsFiles clientTls) = (tls.Peers, tls.Clients);
         var binder = new PortBinder(sockets, log);
         EtcdOptions bound = binder.BindClients(binder.BindPeers(unbound, peerTls), clientTls);
@@ -132,7 +132,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 
         bool isInitialized = _empty is null && WriteAheadLog.Exists(LocalFileSystem.Instance, bound.WalDirectory);
         StartupLogLine.Write(bound, isInitialized, log);
-        OperationsOptions operations = ComponentOptions.ForBackgroundTasks(bound);
+        OperationsOptions operations = ComponentOptionsFactory.ForBackgroundTasks(bound);
         DataDirectorySetup.Prepare(bound.DataDirectory, log);
         _audit = await AuditLogFactory.OpenAsync(bound, log).ConfigureAwait(false);
         SettingWarnings.Write(bound, log);
@@ -152,17 +152,17 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     /// </returns>
     private async Task<EtcdServer?> StartAsync(Prepared prepared, BoundSockets sockets, CancellationToken cancellation)
     {
-        var guard = new PeerTlsGuard(flags);
-        (EtcdOptions options, OperationsOptions operations, TlsSettings tls, bool isInitialized) = prepared;
+        var guard = new PeerTlsDowngradeGuard(flags);
+        (EtcdOptions options, OperationsOptions operations, TlsSettingsFactory tls, bool isInitialized) = prepared;
         PeerTransport transport = PeerTransportFactory.Create(tls.Peers, options, log);
         var supervisor = Supervisor.ForProcess(log);
         var listeners = new HttpListeners(sockets, supervisor, log);
-        AddressedMemberIds? calls = options.Join.IsUsed ? new AddressedMemberIds(TimeProvider.System) : null;
+        OwnIdsExpectedByPeers? calls = options.Join.IsUsed ? new OwnIdsExpectedByPeers(TimeProvider.System) : null;
         await using var peers = new PeerListener(transport,
             isNewCluster: !isInitialized && !options.Clustering.JoinsExisting, isInitialized ? null : calls);
         peers.Begin(listeners, options.PeerListenUrls, new TlsAcceptor(tls.Peers, "peer", checksAddress: true, log));
 
-        MemberOptions settings = ComponentOptions.ForMember(options, isInitialized, log) with
+        MemberOptions settings = ComponentOptionsFactory.ForMember(options, isInitialized, log) with
         {
             IsEmbedded = _isEmbedded,
             LeaseTime = LeaseTime,
@@ -204,7 +204,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
                 new SiblingDirectoryGuard(settings).Fence();
             }
 
-            var lines = new MemberLog(settings.Log);
+            var lines = new MemberLogger(settings.Log);
             lines.TryStore("failed to record whether this member has a cluster secret", guard.Record);
             lines.TryStore("failed to store the address of this member", () => _chosen?.Write(settings.Record));
             Task seated = Joiner.IsSpare(member) ? joiner!.Settled : Task.CompletedTask;
@@ -245,11 +245,11 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     {
         if (options.Join.IsUsed && _completed is null)
         {
-            var urls = new MemberUrlChooser(options, log) { Waiting = _empty is null ? null : Waiting };
+            var urls = new JoinDefaultUrlChooser(options, log) { Waiting = _empty is null ? null : Waiting };
             (options, _chosen) = await urls.ApplyAsync(cancellation).ConfigureAwait(false);
         }
 
-        return ClusterSecretUrls.Apply(DefaultAdvertiseHost.Apply(options, log));
+        return SelfIssuedTlsUrls.Apply(DefaultAdvertiseHost.Apply(options, log));
     }
 
     /// <summary>
@@ -292,15 +292,15 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         return options.With((clustering.InitialCluster, listed));
     }
 
-    private Joiner CreateJoiner(Prepared prepared, MemberOptions member, AddressedMemberIds calls, PeerTransport transport)
+    private Joiner CreateJoiner(Prepared prepared, MemberOptions member, OwnIdsExpectedByPeers calls, PeerTransport transport)
     {
         EtcdOptions options = prepared.Options;
-        JoinSettings settings = ComponentOptions.ForJoin(options) with
+        JoinSettings settings = ComponentOptionsFactory.ForJoin(options) with
         {
             EmptyDirectoryWatcher = _empty,
             Run = _run,
             NeedsPeerToCheckName = _chosen is { PeerNameIsLoopbackHere: true }
-                && member.SharedSettings["peer-client-cert-auth"] == "true"
+                && member.ClusterWideSettings["peer-client-cert-auth"] == "true"
                 && !options.Security.PeerSkipClientSanVerification.Value,
             GetCertificateError = () =>
                 CertificateHostName.GetError(prepared.Tls.Peers, options.Clustering.AdvertisePeerUrls.Value),
@@ -311,5 +311,5 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 
     /// <param name="Options">The flags, completed with the bound ports and the initial members.</param>
     /// <param name="IsInitialized">Whether the member restarts from an existing write-ahead log.</param>
-    private sealed record Prepared(EtcdOptions Options, OperationsOptions Operations, TlsSettings Tls, bool IsInitialized);
+    private sealed record Prepared(EtcdOptions Options, OperationsOptions Operations, TlsSettingsFactory Tls, bool IsInitialized);
 }

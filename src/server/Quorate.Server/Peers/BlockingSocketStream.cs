@@ -60,7 +60,7 @@ internal sealed class BlockingSocketStream(Socket socket) : NetworkStream(socket
     /// call.
     /// </summary>
     private static Task AttemptAsync(Socket socket, EndPoint target, CancellationToken cancellation) =>
-        PeerThread.RunAsync("peer-dialer", () =>
+        PeerIoThreadPool.RunAsync("peer-dialer", () =>
         {
             try
             {
@@ -78,7 +78,7 @@ internal sealed class BlockingSocketStream(Socket socket) : NetworkStream(socket
         using CancellationTokenRegistration closing = cancellation.Register(Dispose);
         try
         {
-            return await PeerThread.RunAsync("peer-dialer", call).ConfigureAwait(false);
+            return await PeerIoThreadPool.RunAsync("peer-dialer", call).ConfigureAwait(false);
         }
         catch (Exception) when (cancellation.IsCancellationRequested)
         {

@@ -16,7 +16,7 @@ internal static class ClockDriftCheck
     /// <param name="answer">The answer to <c>/raft/probing</c>.</param>
     /// <param name="received">When it arrived, by the clock of this member.</param>
     /// <param name="roundTrip">How long the request took.</param>
-    public static void Check(ulong peer, byte[] answer, DateTimeOffset received, TimeSpan roundTrip, MemberLog log)
+    public static void Check(ulong peer, byte[] answer, DateTimeOffset received, TimeSpan roundTrip, MemberLogger log)
     {
         if (Difference(answer, received, roundTrip) is { } difference && difference.Duration() > s_limit)
         {

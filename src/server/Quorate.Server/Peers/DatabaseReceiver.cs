@@ -98,7 +98,8 @@ internal sealed class DatabaseReceiver
         bool isWhole = false;
         try
         {
-            await (arrived.HasPages ? IncrementalCopy.StoreAsync(arrived.Body, target, StagedDatabase.MaxSize, cancellation)
+            await (arrived.HasPages ? IncrementalCopy.StoreAsync(arrived.Body, target, SnapshotPreCopyReceiver.MaxSize,
+                cancellation)
                 : StoreAsync(arrived.Body, target, cancellation)).ConfigureAwait(false);
             isWhole = target.Length > 0;
         }

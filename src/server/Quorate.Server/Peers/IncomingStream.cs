@@ -66,7 +66,7 @@ internal sealed class IncomingStream : IDisposable
 
     /// <summary>Passes what arrives to a receiver on the stream's thread, until the response ends.</summary>
     public Task ReceiveAsync(HttpResponseMessage response, Receiver receiver) =>
-        PeerThread.RunAsync("peer-reader", () => Receive(response.Content.ReadAsStream(), receiver));
+        PeerIoThreadPool.RunAsync("peer-reader", () => Receive(response.Content.ReadAsStream(), receiver));
 
     public void Dispose()
     {

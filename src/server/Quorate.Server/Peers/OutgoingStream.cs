@@ -105,7 +105,7 @@ internal sealed class OutgoingStream : IDisposable
         output?.IsCorked = true;
         try
         {
-            await PeerThread.RunAsync("peer-writer", () => Run(time)).ConfigureAwait(false);
+            await PeerIoThreadPool.RunAsync("peer-writer", () => Run(time)).ConfigureAwait(false);
         }
         finally
         {

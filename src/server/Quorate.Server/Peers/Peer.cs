@@ -146,7 +146,7 @@ internal sealed class Peer : IAsyncDisposable
     {
         OutgoingStream? messages = Volatile.Read(ref _messages), appends = Volatile.Read(ref _appends);
         OutgoingStream? stream = message.Type == MessageType.App ? appends ?? messages : messages;
-        Message sent = TermBoundProposals.ToWire(message);
+        Message sent = TermBoundProposalCodec.ToWire(message);
         if (stream?.TrySend(sent) ?? _pipeline.Writer.TryWrite(sent))
         {
             return true;
@@ -482,7 +482,7 @@ internal sealed class Peer : IAsyncDisposable
             {
                 if (message is not null && _transport.MayReceive(message))
                 {
-                    _transport.Handler.Receive(TermBoundProposals.FromWire(message));
+                    _transport.Handler.Receive(TermBoundProposalCodec.FromWire(message));
                 }
             }
         }

@@ -40,17 +40,17 @@ public sealed class PeerEndpoints
     private readonly PeerTransport _transport;
     private readonly RaftHandler _raft;
     private readonly SnapshotHandler _snapshots;
-    private readonly ClusterHandler _cluster;
+    private readonly ClusterRequestHandler _cluster;
     private readonly LeaseHandler _leases;
 
     public PeerEndpoints(IMember member, IPeerHandler handler, PeerTransport transport)
     {
-        var senders = new SenderCheck(handler, transport);
+        var senders = new SenderClusterCheck(handler, transport);
         _member = member;
         _transport = transport;
         _raft = new RaftHandler(handler, transport, senders);
         _snapshots = new SnapshotHandler(member, handler, transport, senders);
-        _cluster = new ClusterHandler(member, handler, transport, senders);
+        _cluster = new ClusterRequestHandler(member, handler, transport, senders);
         _leases = new LeaseHandler(member);
     }
 

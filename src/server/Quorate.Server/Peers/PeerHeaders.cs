@@ -28,7 +28,7 @@ internal static class PeerHeaders
     public const string Ancestors = "X-Quorate-Ancestors";
 
     /// <summary>
-    /// In a response to /members: the <c>MembershipStatus</c> that the responder knows for the member that asked.
+    /// In a response to /members: the <c>MemberIdStatus</c> that the responder knows for the member that asked.
     /// </summary>
     public const string Standing = "X-Quorate-Standing";
 

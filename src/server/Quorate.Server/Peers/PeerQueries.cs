@@ -133,14 +133,14 @@ internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
             [.. document.RootElement.EnumerateArray().Select(member => ClusterMember.FromJson(member, out _))],
             PeerHeaders.NumberOf(response, PeerHeaders.AppliedIndex, NumberStyles.None))
         {
-            Report = MemberReportHeader.Parse(PeerHeaders.TextOf(response, MemberReportHeader.Name)),
+            Report = MemberStateHeader.Parse(PeerHeaders.TextOf(response, MemberStateHeader.Name)),
             Lineage = PeerHeaders.LineageOf(response),
             Settings = new(PeerHeaders.TextOf(response, PeerHeaders.Settings)),
             RunsGo = !response.Headers.Contains(PeerHeaders.AppliedIndex),
             HasDiverged = response.Headers.Contains(PeerHeaders.Diverged),
             SpareBytes = (long?)PeerHeaders.NumberOf(response, PeerHeaders.DiskLow, NumberStyles.None),
             Quota = PeerHeaders.NumberOf(response, PeerHeaders.Quota, NumberStyles.None),
-            StatusOfAsker = Enum.TryParse(standing, out MembershipStatus known) ? known : null,
+            StatusOfAsker = Enum.TryParse(standing, out MemberIdStatus known) ? known : null,
         };
     }
 

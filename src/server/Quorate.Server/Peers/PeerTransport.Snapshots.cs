@@ -18,7 +18,7 @@ public sealed partial class PeerTransport
         _peers.Values.Select(peer => peer.PreCopy?.Progress).Append(Staged?.Progress).OfType<string>();
 
     /// <summary>Receives the database that a leader copies ahead of a snapshot; null before <see cref="Start"/>.</summary>
-    internal StagedDatabase? Staged { get; private set; }
+    internal SnapshotPreCopyReceiver? Staged { get; private set; }
 
     long IPeerTransport.CopiedBytes(ulong member) => Find(member)?.PreCopy?.CopiedBytes ?? 0;
 

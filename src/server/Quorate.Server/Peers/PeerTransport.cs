@@ -75,7 +75,7 @@ public sealed partial class PeerTransport : IPeerTransport
         private set;
     }
 
-    internal MemberLog Log { get; private set; } = new(write: null);
+    internal MemberLogger Log { get; private set; } = new(write: null);
 
     internal Supervisor Supervisor { get; private set; } = Supervisor.Default;
 
@@ -88,8 +88,8 @@ public sealed partial class PeerTransport : IPeerTransport
         {
             Metrics = member.Options.Metrics;
             Supervisor = member.Options.Supervisor;
-            Staged = new StagedDatabase(this, member.Options.Files, handler.SnapshotDirectory);
-            Log = new MemberLog(member.Options.Log) { LocalId = member.Id.ToString("x") };
+            Staged = new SnapshotPreCopyReceiver(this, member.Options.Files, handler.SnapshotDirectory);
+            Log = new MemberLogger(member.Options.Log) { LocalId = member.Id.ToString("x") };
             Identity = new PeerIdentity(member.Id, member.ClusterId, member.AdvertisedVersion, member.Options.PeerUrls);
         }
     }

@@ -10,7 +10,7 @@ namespace Quorate.Server.Peers;
 /// <summary>
 /// Copies a large database to a Quorate member before its snapshot is taken. The snapshot then needs only the pages that changed
 /// last. So the leader keeps neither a read transaction nor log entries for the time of the copy, and an interrupted copy
-/// continues after the last request that the receiver (<see cref="StagedDatabase"/>) has confirmed.
+/// continues after the last request that the receiver (<see cref="SnapshotPreCopyReceiver"/>) has confirmed.
 /// </summary>
 /// <remarks>
 /// The member loop calls <see cref="Prepare"/>, which starts a task unless one is running. It takes the snapshot only after that
@@ -81,7 +81,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     /// <summary>
     /// Writes a whole database as pages in a single request, for a member that has lost its own. Pages that change meanwhile are
     /// sent again. If they change faster than they are sent, the rest is read from one transaction that stays open, for as long
-    /// as <see cref="StateReclaimer"/> allows.
+    /// as <see cref="LongReadLimiter"/> allows.
     /// </summary>
     public static async Task WriteAllAsync(Backend backend, Func<BoltReadTransaction, ReadTransactionHold> hold,
         Func<ReadOnlyMemory<byte>, ValueTask> write)
@@ -290,8 +290,8 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     {
         using HttpRequestMessage request = transport.Request(HttpMethod.Post, peer.Url + path);
         request.Headers.Add(PeerHeaders.RaftTo, peer.Id.ToString("x"));
-        request.Headers.Add(PreCopyHeader.Header,
-            new PreCopyHeader(session.Id, session.Requests++, session.Done, total).ToString());
+        request.Headers.Add(SnapshotPreCopyHeader.Header,
+            new SnapshotPreCopyHeader(session.Id, session.Requests++, session.Done, total).ToString());
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(peer.Gone);
         limit.CancelAfter(Patience);
         request.Content = new StreamedContent((body, _) =>

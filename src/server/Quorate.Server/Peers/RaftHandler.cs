@@ -12,7 +12,7 @@ namespace Quorate.Server.Peers;
 /// Handles the HTTP requests with which other members post a Raft message, or open a stream to receive this member's messages
 /// (spec 04 §4.1, §4.2).
 /// </summary>
-internal sealed class RaftHandler(IPeerHandler handler, PeerTransport transport, SenderCheck senders)
+internal sealed class RaftHandler(IPeerHandler handler, PeerTransport transport, SenderClusterCheck senders)
 {
     public async Task PostMessageAsync(HttpContext context)
     {
@@ -42,7 +42,7 @@ internal sealed class RaftHandler(IPeerHandler handler, PeerTransport transport,
         }
 
         transport.Find(message.From)?.NoteContact();
-        handler.Receive(TermBoundProposals.FromWire(message));
+        handler.Receive(TermBoundProposalCodec.FromWire(message));
         context.Response.StatusCode = 204;
     }
 

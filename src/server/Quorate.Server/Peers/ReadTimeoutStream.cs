@@ -3,7 +3,7 @@ using Quorate.Http.Listening;
 namespace Quorate.Server.Peers;
 
 /// <summary>The body of a request with a time limit for each read, as on etcd's peer listeners (spec 04 §2).</summary>
-internal sealed class ReadTimeoutStream(Stream body, TimeSpan limit) : AsyncReadStream
+internal sealed class ReadTimeoutStream(Stream body, TimeSpan limit) : AsyncReadOnlyStream
 {
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {

@@ -16,7 +16,7 @@ namespace Quorate.Server.Peers;
 /// Handles the HTTP requests with which a leader sends this member a snapshot, and those with which a member that has lost its
 /// database asks for a copy (spec 04 §6).
 /// </summary>
-internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, PeerTransport transport, SenderCheck senders)
+internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, PeerTransport transport, SenderClusterCheck senders)
 {
     private const string UnknownCopy = "this member does not have the earlier pages of the database";
 
@@ -201,12 +201,12 @@ internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, Peer
     private bool IsForThisMember(HttpContext context) =>
         context.Request.Headers[PeerHeaders.RaftTo] == member.Id.ToString("x") && !handler.IsRemoved(SenderOf(context));
 
-    private static PreCopyHeader PartOf(HttpContext context) =>
-        PreCopyHeader.Parse(context.Request.Headers[PreCopyHeader.Header].ToString());
+    private static SnapshotPreCopyHeader PartOf(HttpContext context) =>
+        SnapshotPreCopyHeader.Parse(context.Request.Headers[SnapshotPreCopyHeader.Header].ToString());
 
     /// <summary>Responds with the reason and returns false if a new database does not fit on the disk.</summary>
     /// <param name="first">The first request of a copy in parts; null for a database in one piece.</param>
-    private async Task<bool> HasRoomAsync(HttpContext context, PreCopyHeader? first)
+    private async Task<bool> HasRoomAsync(HttpContext context, SnapshotPreCopyHeader? first)
     {
         if (transport.Staged?.FindLackOfRoom(first) is not { } reason)
         {

@@ -67,12 +67,12 @@ internal sealed class SnapshotSpaceCheck(IFileSystem files, string directory, Ti
     {
         try
         {
-            return Math.Clamp(files.FreeSpace(directory), 0, StagedDatabase.MaxSize)
-                + ((files as ReservingFileSystem)?.Space.Lendable ?? 0);
+            return Math.Clamp(files.FreeSpace(directory), 0, SnapshotPreCopyReceiver.MaxSize)
+                + ((files as DiskFullRetryFileSystem)?.Space.Lendable ?? 0);
         }
         catch (IOException)
         {
-            return StagedDatabase.MaxSize;
+            return SnapshotPreCopyReceiver.MaxSize;
         }
     }
 }

@@ -63,7 +63,7 @@ internal sealed class AuditLineFormatter(string member)
         Raw("}\n"u8);
     }
 
-    private void Add(in RecordedAccess access)
+    private void Add(in RecordedKeyAccess access)
     {
         Raw(access.Action switch
         {

@@ -110,10 +110,10 @@ internal sealed class AuditLog : IAsyncDisposable
                 continue;
             }
 
-            foreach (byte[][] keys in leaseKeys.Chunk(KeyAccessFinder.MaxListed))
+            foreach (byte[][] keys in leaseKeys.Chunk(AccessedKeyExtractor.MaxListed))
             {
-                RecordedAccess[] accesses =
-                    Array.ConvertAll(KeyAccessFinder.OfLease(keys, isDeleted: true), each => each.Truncate());
+                RecordedKeyAccess[] accesses =
+                    Array.ConvertAll(AccessedKeyExtractor.OfLease(keys, isDeleted: true), each => each.Truncate());
                 yield return call with { Keys = accesses, OmittedKeys = leaseKeys.Count - keys.Length };
             }
         }

@@ -21,7 +21,7 @@ internal sealed class CallClassifier(RpcEffect effect)
     /// <param name="intent">What <see cref="IntentOf"/> has returned.</param>
     /// <param name="isApplied">Whether its change is known to have taken effect.</param>
     /// <param name="isProposed">Whether its change was proposed, and so may have entered the Raft log.</param>
-    public CallKinds KindsOf(CallKinds intent, RecordedAccess[] keys, Status status, bool isApplied, bool isProposed)
+    public CallKinds KindsOf(CallKinds intent, RecordedKeyAccess[] keys, Status status, bool isApplied, bool isProposed)
     {
         if (effect == RpcEffect.Login && status.StatusCode == StatusCode.OK)
         {
@@ -48,7 +48,7 @@ internal sealed class CallClassifier(RpcEffect effect)
     }
 
     /// <summary>Returns whether a call is a write, an administrative call, or neither.</summary>
-    public CallKinds IntentOf(object? request, RecordedAccess[] keys) => request switch
+    public CallKinds IntentOf(object? request, RecordedKeyAccess[] keys) => request switch
     {
         TxnRequest when Array.Exists(keys, static each => each.Action != Action.Read) => CallKinds.Write,
         AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get } => CallKinds.None,

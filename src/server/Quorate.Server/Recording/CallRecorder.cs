@@ -60,7 +60,7 @@ internal sealed class CallRecorder
         }
         else
         {
-            foreach (RecordedAccess[] keys in call.Keys.Chunk(KeyAccessFinder.MaxListed))
+            foreach (RecordedKeyAccess[] keys in call.Keys.Chunk(AccessedKeyExtractor.MaxListed))
             {
                 Store(call with { Keys = keys, OmittedKeys = call.Keys.Length - keys.Length });
             }
@@ -69,7 +69,7 @@ internal sealed class CallRecorder
 
     /// <summary>Records a watch that was refused on a stream that stays open.</summary>
     public void KeepRefusal(Caller caller, WatchCreateRequest request, EtcdException error) =>
-        Keep(new FinishedCall(caller, "Watch", KeyAccessFinder.Of(request, null))
+        Keep(new FinishedCall(caller, "Watch", AccessedKeyExtractor.Of(request, null))
         {
             Kinds = CallKinds.Failed,
             Outcome = error.Code,
@@ -80,13 +80,13 @@ internal sealed class CallRecorder
     /// Returns the keys that the revocation of a lease will delete if it still takes effect after its call has failed. Returns
     /// none if the caller lacks the permission to delete them.
     /// </summary>
-    public RecordedAccess[] KeysOfLease(Caller caller, long lease)
+    public RecordedKeyAccess[] KeysOfLease(Caller caller, long lease)
     {
         IReadOnlyList<byte[]> keys = _member.Leases.Find(lease)?.Keys ?? [];
         try
         {
             _member.Auth.CheckKeys(new AuthInfo(caller.User, ulong.MaxValue), keys, writes: true);
-            return KeyAccessFinder.OfLease(keys, isDeleted: false);
+            return AccessedKeyExtractor.OfLease(keys, isDeleted: false);
         }
         catch (Exception refusal) when (refusal is EtcdException or AuthException)
         {
@@ -95,7 +95,7 @@ internal sealed class CallRecorder
     }
 
     private void KeepExpiry(LeaseRevokeRequest request, LeaseRevokeResponse response) =>
-        Keep(new FinishedCall(Caller.None, "LeaseExpire", KeyAccessFinder.Of(request, response))
+        Keep(new FinishedCall(Caller.None, "LeaseExpire", AccessedKeyExtractor.Of(request, response))
         {
             Kinds = response.DeletedKeys.Count > 0 ? CallKinds.Delete : CallKinds.Write,
             Subject = CallSubjectText.Of(request, response, _member.Auth),
@@ -104,7 +104,7 @@ internal sealed class CallRecorder
 
     private void Store(FinishedCall call, IReadOnlyList<byte[]>? leaseKeys = null)
     {
-        foreach (ref RecordedAccess access in call.Keys.AsSpan())
+        foreach (ref RecordedKeyAccess access in call.Keys.AsSpan())
         {
             if (access.IsTruncated)
             {
@@ -114,7 +114,7 @@ internal sealed class CallRecorder
 
         int weight = call.Weigh();
         Recent.Add(call, weight);
-        if (leaseKeys?.Count > KeyAccessFinder.MaxListed)
+        if (leaseKeys?.Count > AccessedKeyExtractor.MaxListed)
         {
             // The list of keys is in memory already, so queueing it only keeps it alive longer. Its weight is capped at a quarter
             // of the queue, so that a list of any length fits, but only a few huge ones at a time.

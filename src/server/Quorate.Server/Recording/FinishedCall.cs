@@ -8,7 +8,7 @@ namespace Quorate.Server.Recording;
 /// The record of a call; <see cref="CallRecord"/> describes its parts. It refers to no request or response, so it keeps no
 /// value, password or token alive. It does not change once the <see cref="CallRecorder"/> has passed it on.
 /// </summary>
-internal sealed record FinishedCall(Caller Caller, string Method, RecordedAccess[] Keys)
+internal sealed record FinishedCall(Caller Caller, string Method, RecordedKeyAccess[] Keys)
 {
     public CallKinds Kinds { get; init; }
 
@@ -60,7 +60,7 @@ internal sealed record FinishedCall(Caller Caller, string Method, RecordedAccess
     public int Weigh()
     {
         int bytes = 200 + (2 * (Caller.User.Length + Subject.Length + Error.Length));
-        foreach (ref readonly RecordedAccess access in Keys.AsSpan())
+        foreach (ref readonly RecordedKeyAccess access in Keys.AsSpan())
         {
             bytes += 96 + access.Key.Length + access.End.Length;
         }
@@ -74,7 +74,7 @@ internal sealed record FinishedCall(Caller Caller, string Method, RecordedAccess
     public ulong Signature()
     {
         ulong hash = SeededHash.Of(Subject, SeededHash.Of(Method, SeededHash.Of(Caller.Name, (ulong)Outcome)));
-        foreach (ref readonly RecordedAccess access in Keys.AsSpan())
+        foreach (ref readonly RecordedKeyAccess access in Keys.AsSpan())
         {
             hash = SeededHash.Of(access.End.Span, SeededHash.Of(access.Key.Span, hash + (ulong)access.Action));
         }

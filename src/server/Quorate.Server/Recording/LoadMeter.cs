@@ -53,7 +53,7 @@ internal sealed class LoadMeter(TimeProvider time)
                 return;
             }
 
-            foreach (ref readonly RecordedAccess access in call.Keys.AsSpan())
+            foreach (ref readonly RecordedKeyAccess access in call.Keys.AsSpan())
             {
                 _current.AddAccess(access, new LoadSum(Calls: 1, access.Action == Action.Read ? load.Conflicts : 1, load.Errors,
                     access.RequestBytes, access.ResponseBytes, load.Ticks / call.Keys.Length, Conflicts: load.Conflicts));
@@ -100,8 +100,9 @@ internal sealed class LoadMeter(TimeProvider time)
         {
             foreach ((_, KeyRange range) in stream.Ranges())
             {
-                watchers.AddCaller(caller(), "Watch", RecordedAccess.ScopeOf(range.Start, range.End), new LoadSum(Watchers: 1));
-                watchers.AddPrefix(RecordedAccess.ScopeOf(range.Start, range.End), new LoadSum(Watchers: 1));
+                watchers.AddCaller(caller(), "Watch", RecordedKeyAccess.ScopeOf(range.Start, range.End),
+                    new LoadSum(Watchers: 1));
+                watchers.AddPrefix(RecordedKeyAccess.ScopeOf(range.Start, range.End), new LoadSum(Watchers: 1));
             }
         }
 
@@ -170,7 +171,7 @@ internal sealed class LoadMeter(TimeProvider time)
 
         public void AddPrefix(ReadOnlySpan<byte> scope, in LoadSum load) => _prefixes.Add(LoadTreePaths.FolderOf(scope), load);
 
-        public void AddAccess(in RecordedAccess access, in LoadSum load)
+        public void AddAccess(in RecordedKeyAccess access, in LoadSum load)
         {
             ReadOnlySpan<byte> scope = access.Scope;
             AddPrefix(scope, load);

@@ -69,7 +69,7 @@ internal sealed class RecentCalls(TimeProvider time)
         }
 
         DateTime now = time.GetUtcNow().UtcDateTime;
-        RecordedAccess wanted = new RecordedAccess(default, request.Key, request.RangeEnd).Truncate();
+        RecordedKeyAccess wanted = new RecordedKeyAccess(default, request.Key, request.RangeEnd).Truncate();
         int limit = request.Limit > 0 ? (int)Math.Min(request.Limit, MaxLimit) : DefaultLimit;
         Entry[] found = [.. copies.SelectMany(Newest).DistinctBy(each => each.Number).OrderBy(each => each.Number)];
         response.More = found.Length > limit;
@@ -87,9 +87,9 @@ internal sealed class RecentCalls(TimeProvider time)
 
         // Hide the keys of an ended lease from a reader who may see only its own calls, because a user can revoke a lease without
         // the permission to read its keys.
-        RecordedAccess[] VisibleKeys(FinishedCall call) => reader is not null && call.EndsLease ? [] : call.Keys;
+        RecordedKeyAccess[] VisibleKeys(FinishedCall call) => reader is not null && call.EndsLease ? [] : call.Keys;
 
-        bool IsWanted(RecordedAccess access) => wanted.Key.IsEmpty
+        bool IsWanted(RecordedKeyAccess access) => wanted.Key.IsEmpty
             || (wanted.Overlaps(access) && (request.Kinds is not [Kind.Delete] || access.Action == Action.Delete));
 
         bool Matches(FinishedCall call) => (reader is null || call.Caller.User == reader)
@@ -99,7 +99,7 @@ internal sealed class RecentCalls(TimeProvider time)
 
         FinishedCall WithWantedKeys(FinishedCall call)
         {
-            RecordedAccess[] keys = Array.FindAll(VisibleKeys(call), IsWanted);
+            RecordedKeyAccess[] keys = Array.FindAll(VisibleKeys(call), IsWanted);
             return call with { Keys = keys, OmittedKeys = call.OmittedKeys + call.Keys.Length - keys.Length };
         }
     }

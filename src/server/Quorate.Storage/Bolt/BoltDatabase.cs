@@ -149,9 +149,9 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// </summary>
     internal bool HasJustShrunk => _previousHighWater > _meta.HighWater + (ulong)(2 * GrowthStep / PageSize);
 
-    internal bool IsDiskFull => _files is ReservingFileSystem { Space.HasSpace: false };
+    internal bool IsDiskFull => _files is DiskFullRetryFileSystem { Space.HasSpace: false };
 
-    private long GrowthStep => ReservingFileSystem.IsLow(_files) ? 256 * 1024 : _options.GrowthStep;
+    private long GrowthStep => DiskFullRetryFileSystem.IsLow(_files) ? 256 * 1024 : _options.GrowthStep;
 
     internal byte* Mapping => _mapping.Pointer;
 

@@ -57,7 +57,7 @@ internal sealed class DiskSpaceReserve
     private readonly string _logDirectory;
     private readonly string _path;
     private readonly Lock _lock = new();
-    private readonly SpaceClaims _claims = new();
+    private readonly PendingWriteDiskSpace _claims = new();
     private long _free = long.MaxValue;
     private long _freeForDatabase = long.MaxValue;
     private long _size;
@@ -244,8 +244,8 @@ internal sealed class DiskSpaceReserve
     public bool TryLend(long bytes, bool mustSync) => bytes > 0 && Lendable >= bytes && TryShrink(bytes, mustSync);
 
     /// <summary>
-    /// Claims space for the tombstones of a deletion, as <see cref="SpaceClaims.TryAdd"/> does. Returns null if there is not
-    /// enough.
+    /// Claims space for the tombstones of a deletion, as <see cref="PendingWriteDiskSpace.TryAdd"/> does. Returns null if there
+    /// is not enough.
     /// </summary>
     /// <param name="isCompacted">
     /// Whether the store has no history left to compact. Only a deletion can free space then, so claims of up to an eighth of the

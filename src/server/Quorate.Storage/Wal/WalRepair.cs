@@ -11,7 +11,7 @@ internal static class WalRepair
     /// </summary>
     public static void RemoveTornRecord(IFileSystem files, IFile segment, long offset)
     {
-        if (!ReservingFileSystem.IsLow(files))
+        if (!DiskFullRetryFileSystem.IsLow(files))
         {
             using IFile copy = files.Open(segment.Path + ".broken", OpenMode.Create);
             copy.SetLength(0);
@@ -42,7 +42,7 @@ internal static class WalRepair
     /// appended after a failed sync. Returns false if the cache has dropped such pages in the meantime; the log then has a
     /// different end and must be read again.
     /// </summary>
-    public static bool RewriteLastBatch(IFile segment, WalReader read)
+    public static bool RewriteLastBatch(IFile segment, WalSegmentReader read)
     {
         var chunk = new byte[(int)Math.Min(read.Offset - read.LastBatch, 1024 * 1024)];
         for (long offset = read.LastBatch; offset < read.Offset; offset += chunk.Length)
@@ -54,7 +54,7 @@ internal static class WalRepair
 
         try
         {
-            var written = new WalReader(segment, isLast: true, checksum: 0, read.LastBatch);
+            var written = new WalSegmentReader(segment, isLast: true, checksum: 0, read.LastBatch);
             while (written.Offset < read.Offset && written.TryRead(out _, out _))
             {
             }

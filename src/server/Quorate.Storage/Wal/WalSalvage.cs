@@ -29,7 +29,7 @@ internal sealed class WalSalvage(ulong applied, ulong appliedTerm)
     public void Read(IFile segment, bool followsGap)
     {
         _hasGap |= followsGap;
-        for (var reader = new WalReader(segment, isLast: false, checksum: 0); reader is not null;)
+        for (var reader = new WalSegmentReader(segment, isLast: false, checksum: 0); reader is not null;)
         {
             while (TryTake(reader))
             {
@@ -44,7 +44,7 @@ internal sealed class WalSalvage(ulong applied, ulong appliedTerm)
     /// Finds the next record head from an offset on, and returns a reader for what follows that record. A head has the
     /// running checksum, so the next record can be verified even if the data between them is damaged.
     /// </summary>
-    private WalReader? Resume(IFile segment, long from)
+    private WalSegmentReader? Resume(IFile segment, long from)
     {
         var window = new byte[SearchedAtOnce + HeadLength];
         for (long start = from; start < segment.Length; start += SearchedAtOnce)
@@ -54,7 +54,7 @@ internal sealed class WalSalvage(ulong applied, ulong appliedTerm)
             {
                 if (ReadHead(window.AsSpan(offset, HeadLength)) is (long length, uint checksum)
                     && start + offset + length < segment.Length
-                    && new WalReader(segment, isLast: false, checksum, start + offset + length) is var reader
+                    && new WalSegmentReader(segment, isLast: false, checksum, start + offset + length) is var reader
                     && TryTake(reader))
                 {
                     return reader;
@@ -84,7 +84,7 @@ internal sealed class WalSalvage(ulong applied, ulong appliedTerm)
         return (Alignment + ((size + Alignment - 1) / Alignment * Alignment), (uint)checksum);
     }
 
-    private bool TryTake(WalReader reader)
+    private bool TryTake(WalSegmentReader reader)
     {
         try
         {

@@ -26,8 +26,8 @@ public sealed partial class WriteAheadLog
                     segments.Add((name, OpenLocked(files, $"{directory}/{name}")));
                 }
 
-                var reading = new WalContentReader(start);
-                WalReader last = reading.ReadAll(segments.ConvertAll(segment => segment.Item2), acceptTorn: false);
+                var reading = new WalContentCollector(start);
+                WalSegmentReader last = reading.ReadAll(segments.ConvertAll(segment => segment.Item2), acceptTorn: false);
                 IFile current = segments[^1].Item2;
 
                 // Clear the space after the last record, or old data there could later be mistaken for records.
@@ -78,7 +78,7 @@ public sealed partial class WriteAheadLog
         {
             opened.AddRange(Select(files, directory, start.Index)
                 .Select(name => files.Open($"{directory}/{name}", OpenMode.Read)));
-            var reading = new WalContentReader(start);
+            var reading = new WalContentCollector(start);
             reading.ReadAll(opened, acceptTorn: true);
             return new WalContents(reading.Metadata!, reading.State, reading.Entries, false);
         }
@@ -125,7 +125,7 @@ public sealed partial class WriteAheadLog
         try
         {
             opened.AddRange(Select(files, directory, 0).Select(name => files.Open($"{directory}/{name}", OpenMode.Read)));
-            var reading = new WalContentReader(null);
+            var reading = new WalContentCollector(null);
             reading.ReadAll(opened, acceptTorn: true);
             return [.. reading.Snapshots.Where(snapshot => snapshot.Index <= reading.State.Commit)];
         }

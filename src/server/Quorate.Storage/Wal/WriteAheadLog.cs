@@ -92,7 +92,7 @@ public sealed partial class WriteAheadLog : IDisposable
     /// safer.
     /// </summary>
     private bool ShouldCut() => Limit < SegmentLimit && Current.Length > Limit
-        ? !((ReservingFileSystem)_files).Space.TryKeep(Current.Length - _offset)
+        ? !((DiskFullRetryFileSystem)_files).Space.TryKeep(Current.Length - _offset)
         : _offset >= Limit;
 
     /// <summary>
@@ -172,7 +172,7 @@ public sealed partial class WriteAheadLog : IDisposable
             // The limit is reduced because space is low, but the segment has kept its full preallocation. Give back 2 MiB of it,
             // because the snapshot that allows the older segments to be deleted needs some space.
             Current.SetLength(Math.Max(_offset, SegmentLimit - (2 << 20)));
-            WalShortener.Purge(_files, _directory, _segments.Count);
+            LowDiskWalTrimmer.Purge(_files, _directory, _segments.Count);
         }
     }
 
@@ -205,10 +205,10 @@ public sealed partial class WriteAheadLog : IDisposable
 
         _segments.RemoveRange(0, count);
         PublishSegments();
-        WalShortener.Purge(_files, _directory, _segments.Count);
+        LowDiskWalTrimmer.Purge(_files, _directory, _segments.Count);
         if (count > 0)
         {
-            (_files as ReservingFileSystem)?.Space.NoteLogReleased();
+            (_files as DiskFullRetryFileSystem)?.Space.NoteLogReleased();
         }
     }
 
@@ -224,7 +224,7 @@ public sealed partial class WriteAheadLog : IDisposable
 
     /// <summary>
     /// Begins each synced batch with a checksum record. Such a record proves that everything before it was synced, so a damaged
-    /// record before it is not just an interrupted write (see <see cref="WalReader"/>).
+    /// record before it is not just an interrupted write (see <see cref="WalSegmentReader"/>).
     /// </summary>
     private void BeginBatch()
     {
@@ -270,7 +270,7 @@ public sealed partial class WriteAheadLog : IDisposable
     {
         Current.SetLength(_offset);
         SyncCurrent();
-        WalShortener.Purge(_files, _directory, _segments.Count);
+        LowDiskWalTrimmer.Purge(_files, _directory, _segments.Count);
         var name = new WalSegmentName(_segments[^1].Name.Sequence + 1, _lastIndex + 1);
         string temporary = $"{_directory}/{name.Sequence % 2}.tmp";
         using (IFile next = _files.Open(temporary, OpenMode.Create))
@@ -301,7 +301,7 @@ public sealed partial class WriteAheadLog : IDisposable
         Volatile.Write(ref _secondSegment, _segments.Count > 1 ? _segments[1].Name.Index : ulong.MaxValue);
 
     private static long LimitOf(IFileSystem files, long limit) =>
-        files is ReservingFileSystem { Space: { IsLow: true, CoversLog: true } } ? Math.Min(limit, SmallSegmentSize) : limit;
+        files is DiskFullRetryFileSystem { Space: { IsLow: true, CoversLog: true } } ? Math.Min(limit, SmallSegmentSize) : limit;
 
     private static IFile OpenLocked(IFileSystem files, string path)
     {

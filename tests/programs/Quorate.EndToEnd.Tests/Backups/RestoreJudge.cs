@@ -48,7 +48,7 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     {
         long shown = moment.Start + moment.Offset + (long)((timeline.EndOf(moment) - moment.Start) * fraction);
         bool isCovered = IsCovered(moment) && timeline.Promises.All(promise => promise.Moment != moment);
-        if (Try(new RestoreRequest { Time = DateTimeOffset.FromUnixTimeMilliseconds(shown) }, keepsRevision, reason =>
+        if (Try(new RequestedRestorePoint { Time = DateTimeOffset.FromUnixTimeMilliseconds(shown) }, keepsRevision, reason =>
             (timeline.IsNearClockStep(shown) && Says(reason, "clock", "has all changes only until"))
             || (!isCovered && Says(reason, "has no data for", "has all changes only until", "can be restored from revision")))
             is not { } restored)
@@ -69,7 +69,7 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     /// </summary>
     public Restored? CheckRevision(Moment moment, bool keepsRevision = true)
     {
-        var request = new RestoreRequest { Revision = moment.State.Revision, History = timeline.HistoryOf(moment) };
+        var request = new RequestedRestorePoint { Revision = moment.State.Revision, History = timeline.HistoryOf(moment) };
         Moment[] same = [.. timeline.Moments.Where(each => each.State.Revision == request.Revision)];
         if (Try(request, keepsRevision, reason => Says(reason, "in several backup series")
             ? request.History is null && timeline.Last.Cluster > 1
@@ -88,7 +88,7 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     /// </summary>
     public bool HasPresent(string history)
     {
-        Restored restored = Try(new RestoreRequest { History = history }, keepsRevision: true, _ => false)!;
+        Restored restored = Try(new RequestedRestorePoint { History = history }, keepsRevision: true, _ => false)!;
         Compare(restored, [timeline.Last]);
         Assert.Empty(restored.Result.GuessedLeases);
         return !restored.Result.AreAccountsUncertain;
@@ -100,7 +100,7 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     /// </summary>
     public void CheckLatest(bool hasGoneBack)
     {
-        if (Try(new RestoreRequest(), keepsRevision: true,
+        if (Try(new RequestedRestorePoint(), keepsRevision: true,
             reason => Says(reason, "was not expected") && timeline.Last.Cluster > 1) is { } restored)
         {
             Assert.False(hasGoneBack, "the state of a cluster that has gone back counts as the latest one");
@@ -122,7 +122,7 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
         foreach (Promise last in timeline.Promises.Reverse().DistinctBy(promise => promise.History)
             .Where(promise => FileNames.NumberOfHistory(promise.History) >= Accepted))
         {
-            Restored restored = Try(new RestoreRequest { History = last.History }, keepsRevision: true, _ => false)!;
+            Restored restored = Try(new RequestedRestorePoint { History = last.History }, keepsRevision: true, _ => false)!;
             Compare(restored, [.. timeline.Moments.Skip(last.Moment.Index)]);
         }
     }
@@ -148,7 +148,7 @@ internal sealed class RestoreJudge(Restorer restorer, Timeline timeline, HostClo
     private static bool Says(string reason, params string[] parts) =>
         parts.Any(part => reason.Contains(part, StringComparison.Ordinal));
 
-    private Restored? Try(RestoreRequest request, bool keepsRevision, Func<string, bool> isTrue)
+    private Restored? Try(RequestedRestorePoint request, bool keepsRevision, Func<string, bool> isTrue)
     {
         string time = request.Time is { } asked ? HostClock.Text(asked.ToUnixTimeMilliseconds()) : "";
         log($"restore history={request.History} revision={request.Revision} time={time}");

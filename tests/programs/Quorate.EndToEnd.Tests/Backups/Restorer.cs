@@ -23,7 +23,7 @@ internal sealed class Restorer(IBackupStore store, string folder, string peerUrl
     /// <summary>Whether to start each restored member and write to it. Otherwise the caller does that.</summary>
     public bool Writes { get; set; } = true;
 
-    public Restored Run(RestoreRequest request, bool keepsRevision = true)
+    public Restored Run(RequestedRestorePoint request, bool keepsRevision = true)
     {
         var catalog = BackupCatalog.Load(store);
         var point = RestorePoint.Find(catalog, request);
@@ -34,7 +34,7 @@ internal sealed class Restorer(IBackupStore store, string folder, string peerUrl
     public Restored Run(string token)
     {
         var catalog = BackupCatalog.Load(store);
-        return Run(catalog, RestoreToken.Parse(token, catalog));
+        return Run(catalog, RestorePointToken.Parse(token, catalog));
     }
 
     private Restored Run(BackupCatalog catalog, RestorePlan plan)
@@ -44,7 +44,7 @@ internal sealed class Restorer(IBackupStore store, string folder, string peerUrl
             Directory.Delete(DataDirectory, recursive: true);
         }
 
-        using var target = RestoreTarget.Claim(DataDirectory, wal: null);
+        using var target = RestoreDirectories.Claim(DataDirectory, wal: null);
         BackupRestore.Result result = BackupRestore.Run(catalog, plan, target, _cluster, (_, _, _) => { });
         ClusterState state = RestoredDatabase.Read(DataDirectory, hasHistory: plan.RaisedRevision == 0);
         Assert.Equal(Math.Max(plan.Revision, plan.RaisedRevision), state.Revision);

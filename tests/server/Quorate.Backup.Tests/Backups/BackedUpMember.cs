@@ -125,7 +125,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
         () => condition() || (_run?.Task.Exception is { } failure ? throw failure : false), () => Report.Log);
 
     /// <summary>Restores the backup into a new data directory. The running cluster is not changed.</summary>
-    public Restored Restore(RestoreRequest request, bool isExact = false, int members = 1)
+    public Restored Restore(RequestedRestorePoint request, bool isExact = false, int members = 1)
     {
         BackupCatalog catalog = Catalog;
         var point = RestorePoint.Find(catalog, request);
@@ -136,18 +136,18 @@ internal sealed class BackedUpMember : IAsyncDisposable
     public Restored RestoreAs(RestorePlan plan)
     {
         string directory = NewDirectory();
-        using var target = RestoreTarget.Claim(directory, null);
+        using var target = RestoreDirectories.Claim(directory, null);
         BackupRestore.Result result = BackupRestore.Run(Catalog, plan, target,
             NewCluster.Parse("default", PeerUrl, $"default={PeerUrl}", "etcd-cluster", UtlContext.Log), (_, _, _) => { });
         return new Restored(directory, plan.Revision, result.Token, string.Join('\n', result.Notes));
     }
 
     /// <summary>Returns the keys that a restore would produce, as "key=value key=value".</summary>
-    public string KeysAt(RestoreRequest request) => string.Join(' ', BackupKeyReader
+    public string KeysAt(RequestedRestorePoint request) => string.Join(' ', BackupKeyReader
         .Read(RestorePoint.Find(Catalog, request), Google.Protobuf.ByteString.CopyFrom(0), Google.Protobuf.ByteString.CopyFrom(0))
         .Select(pair => $"{pair.Key.ToStringUtf8()}={pair.Value.ToStringUtf8()}"));
 
-    public string Refusal(RestoreRequest request) => Assert.Throws<BackupException>(() => Restore(request)).Message;
+    public string Refusal(RequestedRestorePoint request) => Assert.Throws<BackupException>(() => Restore(request)).Message;
 
     public (string Findings, string Faults) Verify(TimeSpan? maxAge = null)
     {

@@ -190,12 +190,12 @@ public sealed class HistoryTests
         Assert.Equal(1, member.Report.IsUnexpected.Value);
         Assert.Contains("use the --point", Assert.Throws<BackupException>(() =>
             member.Restore(new() { Revision = 2 }, members: 3)).Message, StringComparison.Ordinal);
-        BackedUpMember.Restored second = member.RestoreAs(RestoreToken.Parse(first.Token, member.Catalog));
+        BackedUpMember.Restored second = member.RestoreAs(RestorePointToken.Parse(first.Token, member.Catalog));
         Assert.Equal((first.Token, identity), (second.Token, IdentityOf(second)));
         Assert.NotEqual(identity, IdentityOf(member.Restore(new() { Revision = 2 })));
         foreach (string wrong in (string[])["", first.Token[..^1], first.Token.Replace(".2.", ".1.", StringComparison.Ordinal)])
         {
-            Assert.Throws<BackupException>(() => RestoreToken.Parse(wrong, member.Catalog));
+            Assert.Throws<BackupException>(() => RestorePointToken.Parse(wrong, member.Catalog));
         }
 
         static string IdentityOf(BackedUpMember.Restored restored) => File.ReadAllText($"{restored.Directory}/member/history");
@@ -208,8 +208,8 @@ public sealed class HistoryTests
         await using var member = await BackedUpMember.StartAsync();
         member.LoadRecorded("FirstRelease");
         Dictionary<string, byte[]> old = new(member.Store.Files);
-        var then = new RestoreRequest { Time = TimeText.Parse("time", "2026-12-26T15:54:17.824Z", member.Clock) };
-        var listed = new RestoreRequest { Time = TimeText.Parse("time", "2026-12-26T15:54:19.040Z", member.Clock) };
+        var then = new RequestedRestorePoint { Time = TimeText.Parse("time", "2026-12-26T15:54:17.824Z", member.Clock) };
+        var listed = new RequestedRestorePoint { Time = TimeText.Parse("time", "2026-12-26T15:54:19.040Z", member.Clock) };
         Assert.Empty(member.Verify().Faults);
         Assert.Equal(("a=1 leased=1", "b=2 leased=1"), (member.KeysAt(then), member.KeysAt(listed)));
         BackedUpMember.Restored restored = member.Restore(new(), isExact: true);

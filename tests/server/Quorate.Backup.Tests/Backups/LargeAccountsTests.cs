@@ -32,11 +32,11 @@ public sealed class LargeAccountsTests
         using MemoryStream file = new([.. whole, 1, 2, 3]), cut = new(whole[..^100]);
         long before = GC.GetAllocatedBytesForCurrentThread();
 
-        byte[]? outline = RecordOutlineReader.Read(file, whole.Length);
+        byte[]? outline = AccountSkippingReader.Read(file, whole.Length);
 
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 100_000);
         Assert.Equal((With(new()), whole.Length), (Record.Parser.ParseFrom(outline), (int)file.Position));
-        Assert.Null(RecordOutlineReader.Read(cut, whole.Length));
+        Assert.Null(AccountSkippingReader.Read(cut, whole.Length));
 
         Record With(AuthAndMembers lines) => new BackupTime(1L << 40, 7).Mark(kind switch
         {

@@ -71,7 +71,8 @@ public sealed class LeasesAndUsersTests
         await member.Client.PutAsync("a", "", 7);
         await member.SettleAsync();
         await member.StopBackupAsync();
-        foreach ((RestoreRequest request, int hours) in ((RestoreRequest, int)[])[(new() { Time = before }, 1), (new(), 2)])
+        foreach ((RequestedRestorePoint request, int hours) in ((RequestedRestorePoint, int)[])[(new() { Time = before }, 1),
+            (new(), 2)])
         {
             await member.ReplaceClusterAsync(member.Restore(request).Directory);
             Assert.Equal(TimeSpan.FromHours(hours), (await member.Client.GetLeaseAsync(7))!.GrantedTtl);

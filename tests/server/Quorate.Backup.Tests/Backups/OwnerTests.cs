@@ -20,7 +20,7 @@ public sealed class OwnerTests : IDisposable
     public void Restored_files_get_the_same_owner_as_the_directory_in_which_they_are_created(
         string data, string? wal, string ofRoot)
     {
-        using RestoreTarget target = Restore(data, wal);
+        using RestoreDirectories target = Restore(data, wal);
         target.Complete();
         Assert.Equal($"home/old other other/file{ofRoot}", FilesOfRoot());
     }
@@ -31,7 +31,7 @@ public sealed class OwnerTests : IDisposable
     [InlineData("rm -r home/data/*/wal; ln -s $PWD/other $(echo home/data/*)/wal")]
     public void A_restore_does_not_follow_symbolic_or_hard_links_when_it_sets_the_owner_of_the_restored_files(string change)
     {
-        using RestoreTarget target = Restore("home/data", change.Contains("empty") ? "home/empty" : null);
+        using RestoreDirectories target = Restore("home/data", change.Contains("empty") ? "home/empty" : null);
         Shell(change);
         target.Complete();
         Assert.EndsWith("home/old other other/file", FilesOfRoot());
@@ -46,7 +46,7 @@ public sealed class OwnerTests : IDisposable
     public void A_restore_neither_writes_nor_deletes_through_a_link_that_replaces_its_directory(string swapped, bool completes)
     {
         string swap = $"mkdir -p {swapped}; mv {swapped} home/away; ln -s $PWD/other {swapped}";
-        using (RestoreTarget target = Restore("home/data", "home/empty", swap))
+        using (RestoreDirectories target = Restore("home/data", "home/empty", swap))
         {
             Assert.Equal("file\n", Shell("ls other"));
             if (completes)
@@ -58,11 +58,11 @@ public sealed class OwnerTests : IDisposable
         Assert.Equal("file\n", Shell("ls other"));
     }
 
-    private RestoreTarget Restore(string data, string? wal, string afterClaim = "")
+    private RestoreDirectories Restore(string data, string? wal, string afterClaim = "")
     {
         Assert.SkipUnless(Environment.IsPrivilegedProcess, "only root can change an owner");
         Shell("mkdir -p home/empty other; chown -R 4242 home; touch home/old other/file");
-        var target = RestoreTarget.Claim($"{_folder}/{data}", wal is null ? null : $"{_folder}/{wal}");
+        var target = RestoreDirectories.Claim($"{_folder}/{data}", wal is null ? null : $"{_folder}/{wal}");
         Shell(afterClaim);
         File.WriteAllText($"{Directory.CreateDirectory(target.SnapshotDirectory).FullName}/db", "");
         File.WriteAllText($"{Directory.CreateDirectory(target.WalDirectory).FullName}/log", "");

@@ -41,7 +41,7 @@ public sealed class RestoredClusterTests
             Assert.InRange(backend.Size, 0, 15_000_000);
         }
 
-        string directory = member.Restore(new RestoreRequest()).Directory;
+        string directory = member.Restore(new RequestedRestorePoint()).Directory;
         Assert.InRange(new DatabaseInspector($"{directory}/member/snap/db", TimeSpan.Zero).ReadStatus().Size, 200_000, 2 << 20);
         await member.ReplaceClusterAsync(directory);
         Assert.Equal([last - 1, last, 2], (await member.Client.GetPrefixAsync("")).Select(pair => pair.ModRevision));
@@ -57,7 +57,7 @@ public sealed class RestoredClusterTests
         {
             ulong before = await TermAsync(member.Client);
             member.Clock.Pass(TimeSpan.FromMinutes(1));
-            await member.ReplaceClusterAsync(member.Restore(new RestoreRequest()).Directory);
+            await member.ReplaceClusterAsync(member.Restore(new RequestedRestorePoint()).Directory);
             Assert.InRange(await TermAsync(member.Client), before + 50, ulong.MaxValue);
         }
     }
@@ -67,13 +67,13 @@ public sealed class RestoredClusterTests
     {
         await using BackedUpMember member = await BackedUpMember.StartAsync();
         member.LoadRecorded("FirstRelease");
-        BackedUpMember.Restored first = member.Restore(new RestoreRequest());
+        BackedUpMember.Restored first = member.Restore(new RequestedRestorePoint());
         await member.ReplaceClusterAsync(first.Directory);
         ulong term = await TermAsync(member.Client);
         Assert.InRange(term, 1_000_000_000UL, ulong.MaxValue);
 
         member.Clock.Pass(TimeSpan.FromHours(1));
-        await member.ReplaceClusterAsync(member.RestoreAs(RestoreToken.Parse(first.Token, member.Catalog)).Directory);
+        await member.ReplaceClusterAsync(member.RestoreAs(RestorePointToken.Parse(first.Token, member.Catalog)).Directory);
         Assert.Equal(term, await TermAsync(member.Client));
     }
 

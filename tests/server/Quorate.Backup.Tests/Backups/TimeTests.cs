@@ -77,7 +77,7 @@ public sealed class TimeTests
         Assert.Contains("has no data for", member.Refusal(At(from - 600_000)), StringComparison.Ordinal);
         Assert.Contains("has all changes only until", member.Refusal(At(to + 1)), StringComparison.Ordinal);
 
-        static RestoreRequest At(long time) => new() { Time = DateTimeOffset.FromUnixTimeMilliseconds(time) };
+        static RequestedRestorePoint At(long time) => new() { Time = DateTimeOffset.FromUnixTimeMilliseconds(time) };
     }
 
     [Fact]

@@ -62,6 +62,6 @@ public sealed class ConsoleUndoTests
     private static Task RespondAsync(UndoCluster cluster, string route, Stream input, Stream output, bool isRoot) =>
         ConsoleRoutes.RespondAsync(new ConsoleCaller(cluster.Client, IsReadOnly: false, () => Task.FromResult(isRoot))
         {
-            Group = isRoot ? CallerGroup.Root : CallerGroup.Users,
+            Group = isRoot ? CallerPrivilegeLevel.Root : CallerPrivilegeLevel.Users,
         }, ConsoleRoutes.Prefix + route, input, output, CancellationToken.None);
 }

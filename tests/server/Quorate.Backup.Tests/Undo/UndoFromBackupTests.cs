@@ -97,7 +97,7 @@ public sealed class UndoFromBackupTests : IDisposable
         await etcd.PutAsync([.. Enumerable.Range(0, 60).Select(number => $"k{number * 7 % 23}={number}")]);
         await etcd.Client.DeleteAsync(KeyRange.Prefix("k2"));
         await member.StartBackupAsync();
-        var point = RestorePoint.Find(member.Catalog, new RestoreRequest());
+        var point = RestorePoint.Find(member.Catalog, new RequestedRestorePoint());
         foreach (long maxBytes in (long[])[1, 700, 1 << 20])
         {
             Assert.Equal(await etcd.StateAsync(), string.Join(' ', BackupKeyReader

@@ -28,7 +28,7 @@ internal sealed class Http2Target : Target
         var methods = new GrpcMethodTable(_ => _observer);
         methods.Replace(new ProtobufUnaryMethod<PutRequest, PutResponse>("/p", PutRequest.Parser.ParseFrom, (_, _) =>
             Task.FromResult(new PutResponse()), _observer));
-        methods.Replace(new StreamMethod<PutRequest, PutRequest>("/s", PutRequest.Parser.ParseFrom,
+        methods.Replace(new StreamingGrpcMethod<PutRequest, PutRequest>("/s", PutRequest.Parser.ParseFrom,
             async (requests, responses, call) =>
         {
             while (await requests.MoveNext(call.CancellationToken).ConfigureAwait(false))

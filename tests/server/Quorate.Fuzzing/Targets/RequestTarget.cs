@@ -132,7 +132,7 @@ internal sealed class RequestTarget : Target
         _keyspace = new Keyspace(backend, lessor);
         var auth = new AuthStore(backend, new AuthOptions("simple", TimeSpan.FromSeconds(300), 4), TimeProvider.System);
         _applier = new RequestApplier(backend, _keyspace, lessor, auth, new AlarmStore(backend), new ClusterStore(1, backend, 1),
-            new MemberLog(null))
+            new MemberLogger(null))
         {
             OwnVersion = new Version(3, 7),
         };

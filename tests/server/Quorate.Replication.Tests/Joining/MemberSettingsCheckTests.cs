@@ -273,10 +273,10 @@ public sealed class MemberSettingsCheckTests
     public void A_member_that_requires_no_client_certificates_joins_only_on_purpose_and_is_reported()
     {
         _cluster[2].Stop();
-        _cluster[2].Adjust = options => options with { SharedSettings = new("client-cert-auth=true same=1") };
+        _cluster[2].Adjust = options => options with { ClusterWideSettings = new("client-cert-auth=true same=1") };
         _cluster[2].Start();
         VirtualMember refused = _cluster.AddMachine("d"), added = _cluster.AddMachine("e");
-        refused.Adjust = added.Adjust = options => options with { SharedSettings = new("client-cert-auth=false same=1") };
+        refused.Adjust = added.Adjust = options => options with { ClusterWideSettings = new("client-cert-auth=false same=1") };
 
         AssertWaits(refused, "the other members require certificates");
         _joining.Join(added, new JoinSettings([_cluster[0].ClientUrl]) { WaivedProtections = ["client-cert-auth"] });

@@ -201,7 +201,7 @@ public sealed class FairLogTests
     /// <summary>Counts the writes that were applied before this put. The first write to a cluster has revision 2.</summary>
     private long WritesAheadOf(Task<object> put) => RevisionOf(put) - 2;
 
-    private sealed class Call : ICall
+    private sealed class Call : IQueuedCall
     {
         public Account Account { get; init; } = new Accounts().Create();
 

@@ -227,7 +227,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
                 Report = found.ImitatesGo ? null : ((IMember)found.Running).Report,
                 Lineage = found.Running.Lineage,
                 SpareBytes = found.Running.Options.Disk?.Announced,
-                Settings = found.Running.Options.SharedSettings,
+                Settings = found.Running.Options.ClusterWideSettings,
                 RunsGo = found.ImitatesGo,
                 HasDiverged = found.Running.Divergence.Reason is not null,
                 StatusOfAsker = Member is null

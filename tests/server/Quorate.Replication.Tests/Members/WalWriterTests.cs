@@ -32,7 +32,7 @@ public sealed class WalWriterTests
             WriteAheadLog log = WriteAheadLog.Create(files, "/wal", []);
             log.Append(new HardState(1, 1, 1), [new Entry(1, 1, EntryType.Normal, default)]);
             log.Sync();
-            var writer = new WalWriter(log, new SnapshotFiles(files, "/snap"), null!, TimeProvider.System, new MemberLog(null))
+            var writer = new WalWriter(log, new SnapshotFiles(files, "/snap"), null!, TimeProvider.System, new MemberLogger(null))
             {
                 Inbox = new Inbox(),
                 Metrics = new MemberMetrics(),

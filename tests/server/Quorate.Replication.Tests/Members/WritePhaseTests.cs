@@ -68,7 +68,7 @@ public sealed class WritePhaseTests
 
     private static InternalRaftRequest Put() => new() { Put = new PutRequest { Key = ByteString.CopyFromUtf8("k") } };
 
-    private sealed class Call : ICall, IProposalCallback
+    private sealed class Call : IQueuedCall, IProposalCallback
     {
         public OrderedDictionary<WritePhase, long> Times { get; } = [];
 

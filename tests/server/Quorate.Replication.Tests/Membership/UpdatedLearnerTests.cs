@@ -142,7 +142,7 @@ public sealed class UpdatedLearnerTests : IDisposable
         var announced = new List<ConfState>();
         cluster.Changed += (_, after) => announced.Add(after.ToConfState());
 
-        new ReplicatedState(_backend, cluster, _options, new MemberLog(null), id: 1).Restore(s_snapshot, "/received");
+        new ReplicatedState(_backend, cluster, _options, new MemberLogger(null), id: 1).Restore(s_snapshot, "/received");
 
         AssertIsLearner(cluster);
         Assert.Equal([s_snapshot.Metadata.ConfState], announced);

@@ -28,12 +28,12 @@ internal static class Calls
     /// Creates a call context for invoking a gRPC service method without a network. The call shares no memory limit with other
     /// calls.
     /// </summary>
-    public static GatewayCall Context(CancellationToken cancellation)
+    public static GatewayCallContext Context(CancellationToken cancellation)
     {
         var method = new Method<string, string>(MethodType.DuplexStreaming, "service", "method",
             Marshallers.StringMarshaller, Marshallers.StringMarshaller);
         ConnectionCallMemory charges = new Accounts().Create().StartCharges();
-        return new GatewayCall(new DefaultHttpContext(), method, charges, timeout: null, cancellation);
+        return new GatewayCallContext(new DefaultHttpContext(), method, charges, timeout: null, cancellation);
     }
 
     public static Metadata With(string key, string value) => new() { { key, value } };

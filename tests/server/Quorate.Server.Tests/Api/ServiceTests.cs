@@ -210,7 +210,7 @@ public sealed class ServiceTests : IAsyncLifetime
         using var ended = new CancellationTokenSource();
         var service = new HealthService(new ServiceContext(_server.Member, new ApiOptions()));
         var responses = new HealthResponses();
-        using GatewayCall call = Calls.Context(ended.Token);
+        using GatewayCallContext call = Calls.Context(ended.Token);
         Task watching = service.Watch(new HealthCheckRequest(), responses, call);
         Assert.Equal(HealthCheckResponse.Types.ServingStatus.Serving, await responses.NextAsync());
         service.SetServing(false, "a test");

@@ -23,7 +23,7 @@ public sealed class StalledSnapshotTests
             await server.Keys.CompactAsync(new() { Revision = revision, Physical = true }, cancellationToken: cancellation);
             snapshots.Add(new Maintenance.MaintenanceClient(server.Channel).Snapshot(new(), cancellationToken: cancellation));
             Assert.True(await snapshots[^1].ResponseStream.MoveNext(cancellation));
-            time.Advance(StateReclaimer.Interval);
+            time.Advance(LongReadLimiter.Interval);
         }
 
         Assert.Contains(server.Lines, line => line.Fields.Contains(("holder", "snapshot for a client")));

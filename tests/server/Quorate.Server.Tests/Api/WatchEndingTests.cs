@@ -15,7 +15,7 @@ public sealed class WatchEndingTests
     {
         await using TestServer server = await TestServer.StartAsync();
         using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(1));
-        using GatewayCall call = Calls.Context(limit.Token);
+        using GatewayCallContext call = Calls.Context(limit.Token);
         var service = new WatchService(new ServiceContext(server.Member, new ApiOptions()));
         await Assert.ThrowsAsync<InsufficientMemoryException>(() => service.Watch(new FailingRequests(), null!, call));
         Assert.False(limit.IsCancellationRequested);

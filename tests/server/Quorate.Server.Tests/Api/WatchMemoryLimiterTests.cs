@@ -30,7 +30,7 @@ public sealed class WatchMemoryLimiterTests
             "progress" when number > 0 => progress,
             _ => create,
         });
-        using GatewayCall call = Context(client.Done);
+        using GatewayCallContext call = Context(client.Done);
         var service = new WatchService(new ServiceContext(server.Member, new ApiOptions()));
         await Assert.ThrowsAsync<EtcdException>(() => service.Watch(client, client, call));
         Assert.InRange(client.MostUnanswered, 1, WatchStream.MaxAnswers + 1);

@@ -15,7 +15,7 @@ public sealed class FlagDefaultTests
     [Fact]
     public void The_defaults_of_the_server_flags_match_the_defaults_of_MemberOptions()
     {
-        MemberOptions fromFlags = ComponentOptions.ForMember(new EtcdOptions(), isInitialized: false, EtcdLog.Default);
+        MemberOptions fromFlags = ComponentOptionsFactory.ForMember(new EtcdOptions(), isInitialized: false, EtcdLog.Default);
         var defaults = new MemberOptions
         {
             Name = fromFlags.Name,
@@ -35,7 +35,7 @@ public sealed class FlagDefaultTests
     {
         var defaults = new ApiOptions { Console = Quorate.Server.Browser.ConsoleMode.On };
 
-        Assert.Equal(NumbersAndSwitches(defaults), NumbersAndSwitches(ComponentOptions.ForApi(new EtcdOptions())));
+        Assert.Equal(NumbersAndSwitches(defaults), NumbersAndSwitches(ComponentOptionsFactory.ForApi(new EtcdOptions())));
     }
 
     [Theory]
@@ -46,7 +46,7 @@ public sealed class FlagDefaultTests
     {
         var options = new EtcdOptions(new Dictionary<string, string> { ["backend-batch-interval"] = value });
 
-        MemberOptions member = ComponentOptions.ForMember(options, isInitialized: false, EtcdLog.Default);
+        MemberOptions member = ComponentOptionsFactory.ForMember(options, isInitialized: false, EtcdLog.Default);
 
         Assert.Equal(TimeSpan.FromMilliseconds(milliseconds), member.BackendBatchInterval);
         Assert.Equal(value == "7ms", member.HasBatchInterval);

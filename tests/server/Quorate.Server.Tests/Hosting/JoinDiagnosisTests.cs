@@ -31,8 +31,8 @@ public sealed class JoinDiagnosisTests : IDisposable
         async Task<string> DiagnoseAsync(int port, TestAuthority trusted)
         {
             var options = EtcdOptions.FromCommandLine([$"--join-cacert={trusted.CaFile}"], new Dictionary<string, string>());
-            var network = new JoinNetwork(options.Join, [], new TlsSettings(options, server.Log.Log).Join,
-                new AddressedMemberIds(TimeProvider.System));
+            var network = new JoinNetwork(options.Join, [], new TlsSettingsFactory(options, server.Log.Log).Join,
+                new OwnIdsExpectedByPeers(TimeProvider.System));
             return (await Assert.ThrowsAsync<JoinFlagException>(() => network.ListAsync(new($"https://{place.Address}:{port}"),
                 isLinearizable: false, TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken))).Message;
         }

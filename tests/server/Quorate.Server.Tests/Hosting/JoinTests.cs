@@ -65,7 +65,7 @@ public sealed class JoinTests : IDisposable
     [InlineData("https://a:2379", "--join=a:2379", "--auto-tls")]
     [InlineData("http://a:2379", "--join=a:2379", "--peer-cert-file=c")]
     public void The_join_flag_takes_endpoints_without_a_scheme_or_a_port(string expected, params string[] flags) =>
-        Assert.Equal(expected, string.Join(' ', ComponentOptions.ForJoin(Parse(flags)).Urls));
+        Assert.Equal(expected, string.Join(' ', ComponentOptionsFactory.ForJoin(Parse(flags)).Urls));
 
     [Fact]
     public async Task A_joining_member_calls_the_chosen_address_of_a_name_and_explains_that_a_member_there_has_no_cluster()
@@ -76,7 +76,7 @@ public sealed class JoinTests : IDisposable
         (options.ListenClientUrls, options.Join) = ([url], [$"{place.Address}:{place.ClientPort}"]);
         Task<EtcdServer> waiting = EtcdServer.StartAsync(options, _limit.Token);
         await WaitUntilEmptyAsync(url);
-        var network = new JoinNetwork(Parse().Join, [], tls: null, new AddressedMemberIds(TimeProvider.System));
+        var network = new JoinNetwork(Parse().Join, [], tls: null, new OwnIdsExpectedByPeers(TimeProvider.System));
         var endpoint = new JoinEndpoint($"http://localhost:{place.ClientPort}", $"{place.Address}");
 
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() =>
@@ -139,7 +139,7 @@ public sealed class JoinTests : IDisposable
             var log = new RecordedLog().Log;
             EtcdOptions given = Parse($"--data-dir={_directory.FullName}", "--join=a,b", $"--peer-cert-file={cert}",
                 $"--cert-file={cert}", $"--listen-peer-urls=https://{address}:1", $"--listen-client-urls=https://{address}:2");
-            (EtcdOptions options, AdvertisedHosts chosen) = await new MemberUrlChooser(given, log)
+            (EtcdOptions options, AdvertisedHosts chosen) = await new JoinDefaultUrlChooser(given, log)
             {
                 Resolve = (_, _) => Task.FromResult(Array.ConvertAll(dns, IPAddress.Parse)),
                 Waiting = () => (hasWaited, dns) = (true, [address]),
@@ -156,7 +156,7 @@ public sealed class JoinTests : IDisposable
     [InlineData("4+ 4- 6+", "4+ 4- 6+")]
     [InlineData("4+ 4- 6-", "4+ 4- 6-")]
     public void Members_behind_a_name_need_to_respond_in_only_one_IP_version(string results, string counted) => Assert.Equal(
-        counted.Split(' '), MemberAddresses.WithoutUnused(results.Split(' '), each => each[0] == '6', each => each[1] == '+'));
+        counted.Split(' '), MemberHostResolver.WithoutUnused(results.Split(' '), each => each[0] == '6', each => each[1] == '+'));
 
     [Theory]
     [InlineData("auto-compaction-retention", "1h0m0s", "--auto-compaction-retention=1")]
@@ -164,7 +164,8 @@ public sealed class JoinTests : IDisposable
     [InlineData("client-cert-auth", "true", "--trusted-ca-file=c", "--listen-client-urls=https://0.0.0.0:1,http://127.0.0.1:2")]
     [InlineData("client-cert-auth", "false", "--client-cert-auth", "--listen-client-urls=https://0.0.0.0:1,http://0.0.0.0:2")]
     public void Members_compare_the_effect_of_their_settings(string name, string expected, params string[] flags) => Assert.Equal(
-        expected, ComponentOptions.ForMember(Parse(flags), isInitialized: true, new RecordedLog().Log).SharedSettings[name]);
+        expected, ComponentOptionsFactory.ForMember(Parse(flags), isInitialized: true, new RecordedLog().Log)
+            .ClusterWideSettings[name]);
 
     [Fact]
     public async Task A_joining_member_names_the_flag_that_makes_its_calls_fail()
@@ -177,7 +178,7 @@ public sealed class JoinTests : IDisposable
         await root.EnableAuthAsync(_limit.Token);
         JoinEndpoint clients = new(server.ClientUrls[0]), peers = new(server.PeerUrls[0]);
         JoinNetwork As(string user) => new(Parse($"--join-user={user}").Join, [EtcdUrl.Parse(clients.Url)],
-            tls: null, new AddressedMemberIds(TimeProvider.System));
+            tls: null, new OwnIdsExpectedByPeers(TimeProvider.System));
         static async Task AssertAdvisesAsync(string advice, Task call) =>
             Assert.Contains(advice, (await Assert.ThrowsAsync<JoinFlagException>(() => call)).Advice);
 
@@ -212,7 +213,7 @@ public sealed class JoinTests : IDisposable
 
         EtcdOptions options = Parse($"--config-file={path}");
 
-        Assert.Equal(["http://a:2379", "http://b:2379"], ComponentOptions.ForJoin(options).Urls);
+        Assert.Equal(["http://a:2379", "http://b:2379"], ComponentOptionsFactory.ForJoin(options).Urls);
         Assert.True(options.Join.AsLearner.Value);
         Assert.Equal("root:secret", options.Join.User.Value);
     }
@@ -229,7 +230,7 @@ public sealed class JoinTests : IDisposable
         string expected, params string[] flags)
     {
         (EtcdOptions options, _) =
-            await new MemberUrlChooser(Parse(["--join=http://127.0.0.1:1", .. flags]), new RecordedLog().Log)
+            await new JoinDefaultUrlChooser(Parse(["--join=http://127.0.0.1:1", .. flags]), new RecordedLog().Log)
                 .ApplyAsync(_limit.Token);
 
         Assert.Equal(expected, $"{options.Member.ListenPeerUrls.Text} {options.Clustering.AdvertisePeerUrls.Text} "
@@ -253,7 +254,7 @@ public sealed class JoinTests : IDisposable
         new AdvertisedHosts(IPAddress.Loopback, []).Write(options.Record);
 
         options = Parse($"--data-dir={_directory.FullName}", $"--join=http://{gone}:1");
-        Assert.Equal(IPAddress.Loopback, (await new MemberUrlChooser(options, log).ApplyAsync(_limit.Token)).Chosen.Address);
+        Assert.Equal(IPAddress.Loopback, (await new JoinDefaultUrlChooser(options, log).ApplyAsync(_limit.Token)).Chosen.Address);
     }
 
     [Theory]
@@ -267,7 +268,8 @@ public sealed class JoinTests : IDisposable
         await root.GrantRoleAsync("root", "root", _limit.Token);
         await root.EnableAuthAsync(_limit.Token);
         EtcdOptions options = Parse($"--join={scheme}://127.0.0.1:1", "--join-user=root:pw");
-        var network = new JoinNetwork(options.Join, options.UrlsToJoin, tls: null, new AddressedMemberIds(TimeProvider.System));
+        var network = new JoinNetwork(options.Join, options.UrlsToJoin, tls: null,
+            new OwnIdsExpectedByPeers(TimeProvider.System));
 
         Exception? error = await Record.ExceptionAsync(() =>
             network.AddLearnerAsync(new JoinEndpoint(server.ClientUrls[0]), ["http://127.0.0.1:1"], _limit.Token));

@@ -110,7 +110,8 @@ public sealed class NumberFlagTests
         using var log = new RecordedLog();
         EtcdOptions options = Parse("--quota-backend-bytes=1", flag);
         var numbers = new Dictionary<string, long>();
-        foreach (object part in (object[])[ComponentOptions.ForMember(options, false, log.Log), ComponentOptions.ForApi(options)])
+        foreach (object part in (object[])[ComponentOptionsFactory.ForMember(options, false, log.Log),
+            ComponentOptionsFactory.ForApi(options)])
         {
             foreach (PropertyInfo property in part.GetType().GetProperties())
             {

@@ -28,7 +28,7 @@ public sealed class ClockDriftCheckTests
     public void A_member_logs_high_clock_drift_if_the_clock_of_a_peer_is_off_by_more_than_one_second(string time, int lines)
     {
         List<string> messages = [];
-        var log = new MemberLog((_, message, _) => messages.Add(message));
+        var log = new MemberLogger((_, message, _) => messages.Add(message));
         ClockDriftCheck.Check(5, Encoding.UTF8.GetBytes($$"""{"OK":true,"Now":"{{time}}"}"""), s_now, TimeSpan.Zero, log);
         Assert.Equal(Enumerable.Repeat("prober found high clock drift", lines), messages);
     }

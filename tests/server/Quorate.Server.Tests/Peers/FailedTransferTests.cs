@@ -45,7 +45,7 @@ public sealed class FailedTransferTests
         }
 
         var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        StateReclaimer states = server.Member.Keyspace.OldStates;
+        LongReadLimiter states = server.Member.Keyspace.OldStates;
         states.PageLimit = () => 0;
         states.Ended += (_, _) => ended.TrySetResult();
         using var receiver = new TcpListener(IPAddress.Loopback, 0);

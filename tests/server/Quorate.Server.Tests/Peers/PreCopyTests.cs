@@ -25,7 +25,8 @@ public sealed class PreCopyTests
         records.Position = 0;
         using (IFile file = files.Open("/target", OpenMode.Create))
         {
-            await IncrementalCopy.StoreAsync(records, file, StagedDatabase.MaxSize, TestContext.Current.CancellationToken);
+            await IncrementalCopy.StoreAsync(records, file, SnapshotPreCopyReceiver.MaxSize,
+                TestContext.Current.CancellationToken);
         }
 
         using var target = Backend.Open(files, "/target", new BoltOptions { InitialMapSize = 1 << 25 });
@@ -93,7 +94,8 @@ public sealed class PreCopyTests
         records.Position = 0;
         using (IFile file = files.Open("/target", OpenMode.Create))
         {
-            await IncrementalCopy.StoreAsync(records, file, StagedDatabase.MaxSize, TestContext.Current.CancellationToken);
+            await IncrementalCopy.StoreAsync(records, file, SnapshotPreCopyReceiver.MaxSize,
+                TestContext.Current.CancellationToken);
         }
 
         using var target = Backend.Open(files, "/target", new BoltOptions { InitialMapSize = 1 << 25 });
@@ -110,7 +112,7 @@ public sealed class PreCopyTests
     {
         using var source = Backend.Open(files, "/source", new BoltOptions { InitialMapSize = 1 << 25 });
         var time = new FakeTimeProvider();
-        StateReclaimer states = new Keyspace(source, new Lessor(source, time, 1)).OldStates;
+        LongReadLimiter states = new Keyspace(source, new Lessor(source, time, 1)).OldStates;
         (states.Time, states.PageLimit) = (time, () => limit);
         byte round = 0;
         ValueTask Overwrite(ReadOnlyMemory<byte> part)
@@ -123,7 +125,7 @@ public sealed class PreCopyTests
             }
 
             source.Commit();
-            time.Advance(StateReclaimer.Interval);
+            time.Advance(LongReadLimiter.Interval);
             return default;
         }
 

@@ -78,7 +78,7 @@ public sealed class SnapshotSpaceCheckTests : IAsyncDisposable
         call.Request.Headers[PeerHeaders.ClusterId] = _machine.Running.ClusterId.ToString("x");
         call.Request.Headers["X-Server-Version"] = "3.5.0";
         call.Request.Headers[PeerHeaders.RaftTo] = _machine.Running.Id.ToString("x");
-        call.Request.Headers[PreCopyHeader.Header] = new PreCopyHeader(1, 0, 0, Size).ToString();
+        call.Request.Headers[SnapshotPreCopyHeader.Header] = new SnapshotPreCopyHeader(1, 0, 0, Size).ToString();
         await new PeerEndpoints(_machine.Running, _machine.Running, _transport).HandleAsync(call);
         return call.Response.StatusCode;
     }

@@ -69,7 +69,7 @@ public sealed class AuditLogTests
         const string Odd = "a\n\e[2J\u202e\"é";
         var lines = new AuditLineFormatter("m");
         lines.Add(new FinishedCall(new Caller(Odd, null), "Txn",
-            [new RecordedAccess(default, ByteString.CopyFromUtf8(Odd), ByteString.CopyFrom(0xff))]));
+            [new RecordedKeyAccess(default, ByteString.CopyFromUtf8(Odd), ByteString.CopyFrom(0xff))]));
         Assert.False(lines.Written[..^1].ContainsAnyExceptInRange((byte)' ', (byte)'~'));
         JsonNode line = JsonNode.Parse(lines.Written)!, key = line["keys"]![0]!;
         Assert.Equal((Odd, Odd, "/w=="), ($"{line["user"]}", $"{key["key"]}", $"{key["range_end_base64"]}"));

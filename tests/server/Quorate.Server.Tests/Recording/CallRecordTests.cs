@@ -139,7 +139,8 @@ public sealed class CallRecordTests : IAsyncLifetime
 
         // Each call has a connection of its own.
         void Put(string key, int revision) => _server.Context.Calls.Keep(new FinishedCall(
-            new Caller("app", new IPEndPoint(1, revision)), "Put", KeyAccessFinder.Of(new PutRequest { Key = Bytes(key) }, null))
+            new Caller("app", new IPEndPoint(1, revision)), "Put",
+            AccessedKeyExtractor.Of(new PutRequest { Key = Bytes(key) }, null))
         {
             Kinds = CallKinds.Write,
             Revision = revision,
@@ -179,7 +180,7 @@ public sealed class CallRecordTests : IAsyncLifetime
         Assert.InRange(all.CalculateSize(), 1_000_000, 1_600_000);
 
         void Keep(CallKinds kinds, string user = "") => _server.Context.Calls.Keep(
-            new FinishedCall(new Caller(user, null), "Txn", [new RecordedAccess(default, key, ByteString.Empty)])
+            new FinishedCall(new Caller(user, null), "Txn", [new RecordedKeyAccess(default, key, ByteString.Empty)])
             {
                 Kinds = kinds,
             });
@@ -192,7 +193,7 @@ public sealed class CallRecordTests : IAsyncLifetime
     public void A_deletion_that_may_have_outlived_its_call_counts_as_one(StatusCode code, bool isProposed, bool counts) =>
         Assert.Equal(counts ? CallKinds.Failed | CallKinds.Delete : CallKinds.Failed,
             new CallClassifier(RpcEffect.Write).KindsOf(CallKinds.Write,
-                KeyAccessFinder.Of(new DeleteRangeRequest { Key = Bytes("k") }, null),
+                AccessedKeyExtractor.Of(new DeleteRangeRequest { Key = Bytes("k") }, null),
                 new Status(code, ""), isApplied: false, isProposed));
 
     [Fact]
@@ -209,7 +210,7 @@ public sealed class CallRecordTests : IAsyncLifetime
             {
                 DeletedKeys = [.. Enumerable.Range(0, count).Select(number => Bytes($"/{count}/{number}").ToByteArray())],
             };
-            RecordedAccess[] keys = KeyAccessFinder.Of(new LeaseRevokeRequest(), revoked);
+            RecordedKeyAccess[] keys = AccessedKeyExtractor.Of(new LeaseRevokeRequest(), revoked);
             recorder.Keep(new FinishedCall(Caller.None, "LeaseRevoke", keys) { Kinds = CallKinds.Delete }, revoked);
         }
 
@@ -224,7 +225,7 @@ public sealed class CallRecordTests : IAsyncLifetime
     public void Ended_leases_displace_no_deletion_and_only_root_sees_their_keys()
     {
         CallRecorder recorder = _server.Context.Calls;
-        RecordedAccess[] keys = KeyAccessFinder.OfLease([.. Enumerable.Repeat("k"u8.ToArray(), 1000)], isDeleted: true);
+        RecordedKeyAccess[] keys = AccessedKeyExtractor.OfLease([.. Enumerable.Repeat("k"u8.ToArray(), 1000)], isDeleted: true);
         foreach (string method in Enumerable.Repeat("LeaseRevoke", 100).Prepend("Txn"))
         {
             recorder.Keep(new FinishedCall(new Caller("app", null), method, keys) { Kinds = CallKinds.Delete });

@@ -84,7 +84,7 @@ public sealed class HolderTests : IAsyncLifetime
             finder.Open.Add(finder.Connect(null, null, new IPEndPoint(host, 1)));
         }
 
-        var census = new HeldResourceCounter(reader: null);
+        var census = new CallerResourceCounter(reader: null);
         census.Add(finder.Open, asking: null);
         HeldResources held = census.ToMessage();
         Assert.Equal((200, 9800), (held.Holders.Count, held.OmittedHolders));

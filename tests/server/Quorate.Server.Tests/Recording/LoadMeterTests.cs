@@ -61,7 +61,7 @@ public sealed class LoadMeterTests
         {
             _time.Advance(TimeSpan.FromMicroseconds(100));
             var key = ByteString.CopyFromUtf8(number % 20 == 19 ? new string('h', 5000) : $"/cold/{number}");
-            meter.Add(new FinishedCall(new Caller("app", null), "Range", [new RecordedAccess(default, key, ByteString.Empty)]),
+            meter.Add(new FinishedCall(new Caller("app", null), "Range", [new RecordedKeyAccess(default, key, ByteString.Empty)]),
                 default);
         }
 

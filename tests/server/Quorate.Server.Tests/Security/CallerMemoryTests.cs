@@ -13,9 +13,9 @@ public sealed class CallerMemoryTests
 
     private readonly FakeTimeProvider _time = new(s_now);
     private readonly CertificateAuthority _issuer = CreateIssuer();
-    private readonly TlsCallerRegistry _callers;
+    private readonly CallerCertificateRegistry _callers;
 
-    public CallerMemoryTests() => _callers = new TlsCallerRegistry(TimeSpan.FromMinutes(10), _time);
+    public CallerMemoryTests() => _callers = new CallerCertificateRegistry(TimeSpan.FromMinutes(10), _time);
 
     [Fact]
     public void A_nightly_job_with_an_expiring_certificate_is_remembered_until_its_next_run_but_delays_no_retirement()
@@ -69,9 +69,9 @@ public sealed class CallerMemoryTests
     private static CertificateAuthority CreateIssuer() =>
         CertificateAuthority.Create("ca", s_now.AddYears(-2), TimeSpan.FromDays(3650), []);
 
-    private static Credential Issue(CertificateAuthority issuer, int daysLeft) =>
+    private static CertificateWithKey Issue(CertificateAuthority issuer, int daysLeft) =>
         issuer.Issue(new Identity("job", "job"), s_now.AddDays(daysLeft - 365), TimeSpan.FromDays(365));
 
     private IDisposable Connect(int daysLeft) =>
-        _callers.Add(TlsCallerRegistry.Caller.Of(Issue(_issuer, daysLeft).Certificate, s_source), [], () => { });
+        _callers.Add(CallerCertificateRegistry.Caller.Of(Issue(_issuer, daysLeft).Certificate, s_source), [], () => { });
 }

@@ -50,8 +50,9 @@ public sealed class CertificateMonitorTests : IDisposable
         await using RunningServer server = await StartAsync();
         Assert.Empty(server.Member.Verdict.Concerns);
 
-        Credential client = other.Issue(new Identity("a", "a"), DateTimeOffset.UtcNow, TimeSpan.FromHours(1));
-        await server.ConnectAsync(_place.ClientPort, X509Certificate2.CreateFromPem(Credential.ToPem(client.Chain), client.Key));
+        CertificateWithKey client = other.Issue(new Identity("a", "a"), DateTimeOffset.UtcNow, TimeSpan.FromHours(1));
+        await server.ConnectAsync(_place.ClientPort,
+            X509Certificate2.CreateFromPem(CertificateWithKey.ToPem(client.Chain), client.Key));
 
         await server.ConcernAsync(ConcernKind.CertificateExpiring, "\"CN=authority\"");
     }
@@ -62,7 +63,7 @@ public sealed class CertificateMonitorTests : IDisposable
         await using RunningServer server = await StartAsync();
         using var added = new TestAuthority(_directory, "added");
         X509Certificate2 caller = added.Sign("caller", _place.Address);
-        string bundle = Credential.ToPem([_authority.Certificate, added.Certificate]);
+        string bundle = CertificateWithKey.ToPem([_authority.Certificate, added.Certificate]);
         await server.AssertRejectsAsync(_place.PeerPort, "unknown certificate authority", "unknown authority", caller);
 
         foreach (string content in (string[])[bundle, "", bundle[..^100]])

@@ -89,14 +89,14 @@ public sealed class ClusterSecretTests : IDisposable
     [Fact]
     public async Task A_retirement_closes_the_connections_that_a_member_has_dialed_to_a_peer_with_issued_files()
     {
-        Credential issued =
+        CertificateWithKey issued =
             _secret.Peers.Issue(new Identity("go", User: null) { Hosts = ["go"] }, DateTimeOffset.UtcNow, s_year);
         string path = Path.Combine(_directory, "peer.pem");
-        File.WriteAllText(path, Credential.ToPem(issued.Chain) + issued.Key);
+        File.WriteAllText(path, CertificateWithKey.ToPem(issued.Chain) + issued.Key);
         await using RunningServer peer = await RunningServer.StartAsync(_directory, _place, $"--cert-file={path}",
             $"--key-file={path}", "--peer-auto-tls");
         var options = new EtcdOptions(new Dictionary<string, string> { ["cluster-secret"] = SecretFile });
-        TlsFiles tls = new TlsSettings(options, peer.Log.Log).Peers;
+        TlsFiles tls = new TlsSettingsFactory(options, peer.Log.Log).Peers;
         using var socket = new TcpClient($"{_place.Address}", _place.ClientPort);
         await using Stream dialed = await tls.CreateClient().ConnectAsync(socket.GetStream(), "go", Token);
         ClusterSecret next = _secret.Rotate(DateTimeOffset.UtcNow, s_year);
@@ -141,7 +141,7 @@ public sealed class ClusterSecretTests : IDisposable
     public void Without_a_record_of_a_secret_only_a_listener_that_join_chose_must_keep_TLS(string flags, string stored,
         string listener, bool isRefused)
     {
-        var guard = new PeerTlsGuard(EtcdOptions.FromCommandLine([$"--data-dir={_directory}", .. flags.Split(' ')],
+        var guard = new PeerTlsDowngradeGuard(EtcdOptions.FromCommandLine([$"--data-dir={_directory}", .. flags.Split(' ')],
             new Dictionary<string, string>()));
 
         Exception? error = Record.Exception(() => guard.Check([$"{stored}://a:1"], [EtcdUrl.Parse($"{listener}://a:1")]));
@@ -214,7 +214,7 @@ public sealed class ClusterSecretTests : IDisposable
 
     private static X509Certificate2 Issue(CertificateAuthority issuer, string name, int days = 1)
     {
-        Credential issued = issuer.Issue(new Identity(name, name), DateTimeOffset.UtcNow, TimeSpan.FromDays(days));
+        CertificateWithKey issued = issuer.Issue(new Identity(name, name), DateTimeOffset.UtcNow, TimeSpan.FromDays(days));
         return X509Certificate2.CreateFromPem(issued.Certificate.ExportCertificatePem(), issued.Key);
     }
 

@@ -94,10 +94,10 @@ internal sealed class SimulatedRoute : IRoute
 
     private async Task<IMessage> HandleAsync(IMessage request, ServerCallContext call) => request switch
     {
-        LockRequest locking => await new CallRules("/v3lockpb.Lock/Lock", _services)
+        LockRequest locking => await new CheckedCallRunner("/v3lockpb.Lock/Lock", _services)
             .RunAsync(new UnaryHandler<LockRequest, LockResponse>(_locks.Lock), locking, call),
         UnlockRequest unlocking => await _locks.Unlock(unlocking, call),
-        CampaignRequest campaign => await new CallRules("/v3electionpb.Election/Campaign", _services)
+        CampaignRequest campaign => await new CheckedCallRunner("/v3electionpb.Election/Campaign", _services)
             .RunAsync(new UnaryHandler<CampaignRequest, CampaignResponse>(_elections.Campaign), campaign, call),
         ProclaimRequest proclamation => await _elections.Proclaim(proclamation, call),
         ResignRequest resignation => await _elections.Resign(resignation, call),

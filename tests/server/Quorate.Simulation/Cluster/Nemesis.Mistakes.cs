@@ -19,7 +19,7 @@ internal sealed partial class Nemesis
     public bool MayWipe(Machine machine) => MayChange && CanSpareOne() && machine.IsServing
         && cluster.Machines.Where(each => each.IsServing).All(each =>
             each.Member!.Cluster.Members.Count == cluster.Machines.Count(other => other.IsServing)
-            && each.Member.Cluster.StatusOf(machine.Id!.Value) == MembershipStatus.Started
+            && each.Member.Cluster.StatusOf(machine.Id!.Value) == MemberIdStatus.Started
             && each.Member.AppliedIndex >= cluster.Invariants.LastChange);
 
     /// <summary>

@@ -357,7 +357,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             return null;
         }
 
-        MembershipStatus? standing = asker is { } id ? own.FindStanding(own.Loop.Node.LogEntries, id) : null;
+        MemberIdStatus? standing = asker is { } id ? own.FindStanding(own.Loop.Node.LogEntries, id) : null;
         return asker is not null && standing is null
             ? null
             : new RemoteCluster(own.ClusterId, own.Cluster.Sorted, own.AppliedIndex)

@@ -6,12 +6,12 @@ namespace Quorate.Storage.Tests.Files;
 public sealed class DiskSpaceReserveTests
 {
     private readonly SimulatedDisk _disk = new(1) { Capacity = 100 << 20 };
-    private readonly ReservingFileSystem _files;
+    private readonly DiskFullRetryFileSystem _files;
 
     public DiskSpaceReserveTests()
     {
         _disk.Mount().CreateDirectory("/snap");
-        _files = new ReservingFileSystem(_disk.Mount(), new DiskSpaceReserve(_disk.Mount(), "/snap", "/wal"));
+        _files = new DiskFullRetryFileSystem(_disk.Mount(), new DiskSpaceReserve(_disk.Mount(), "/snap", "/wal"));
     }
 
     private DiskSpaceReserve Space => _files.Space;

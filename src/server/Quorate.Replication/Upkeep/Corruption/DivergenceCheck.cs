@@ -33,7 +33,7 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
     private readonly TimeSpan _interval = TimeSpan.FromSeconds(Math.Clamp(local.Options.DivergenceInterval.TotalSeconds,
         MinIntervalSeconds, MaxIntervalSeconds));
     private readonly KeyComparison _comparison = new(local, stores, reads);
-    private readonly DivergenceResponse _response = new(local);
+    private readonly DivergenceHandler _response = new(local);
     private readonly Dictionary<ulong, Suspicion> _suspicions = [];
     private long _lastHash = local.Options.Time.GetTimestamp();
     private int _hashTurn;

@@ -19,7 +19,7 @@ internal sealed class LeaderWatchdog(MemberContext local)
 
     private readonly TimeProvider _time = local.Options.Time;
     private readonly Dictionary<ulong, Task<bool>> _proofs = [];
-    private readonly LeaderPreference _preference = new(local);
+    private readonly PreferredLeaderFinder _preference = new(local);
     private ulong _applied;
     private long _lastProgress = local.Options.Time.GetTimestamp();
     private long _lastAsked = local.Options.Time.GetTimestamp();

@@ -19,7 +19,7 @@ internal sealed class LeaderlessAdvice(MemberContext local)
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(10);
 
     private readonly MemberOptions _options = local.Options;
-    private readonly MemberLog _log = local.Log;
+    private readonly MemberLogger _log = local.Log;
     private (long Since, bool IsLong) _quiet = (local.Options.Time.GetTimestamp(), local.Options.UsesJoin);
 
     public void WarnIfMoved()

@@ -130,7 +130,7 @@ internal sealed class PeerPoller(MemberContext local, LostDataCheck lostData, Ac
     /// </summary>
     private void ReportSettings(PeerAnswer[] answers)
     {
-        SharedSettings own = local.Options.SharedSettings;
+        ClusterWideSettings own = local.Options.ClusterWideSettings;
         List<Concern> found = [];
         foreach (string flag in own.Names)
         {

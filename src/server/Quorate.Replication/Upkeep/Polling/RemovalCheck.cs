@@ -29,7 +29,7 @@ internal sealed class RemovalCheck(MemberContext local)
     private static readonly TimeSpan s_limit = TimeSpan.FromHours(1);
 
     private readonly TimeProvider _time = local.Options.Time;
-    private readonly MemberLog _log = local.Log;
+    private readonly MemberLogger _log = local.Log;
     private int _isChecking;
 
     /// <summary>
@@ -173,7 +173,7 @@ internal sealed class RemovalCheck(MemberContext local)
         // A Quorate peer must say that it has removed this member. A member of etcd does not tell a removed id from an unknown
         // one (its StatusOfAsker is null), so it is enough that its list of members lacks this member.
         return IsReplaced
-            || answers.Any(answer => Omits(answer) && answer.Cluster!.StatusOfAsker is null or MembershipStatus.Removed);
+            || answers.Any(answer => Omits(answer) && answer.Cluster!.StatusOfAsker is null or MemberIdStatus.Removed);
     }
 
     /// <summary>
@@ -243,7 +243,7 @@ internal sealed class RemovalCheck(MemberContext local)
     /// can be undone, and writes to two clusters cannot.
     /// </summary>
     private bool HasReplaced(ClusterMember peer, RemoteCluster? answer) =>
-        answer is { StatusOfAsker: MembershipStatus.Removed, Lineage: { } lineage } && answer.ClusterId == local.ClusterId
+        answer is { StatusOfAsker: MemberIdStatus.Removed, Lineage: { } lineage } && answer.ClusterId == local.ClusterId
         && lineage != local.Lineage && lineage.Replaces(local.Lineage)
         && (peer.HasPublished || answer.Members.Any(each => each.Id == peer.Id));
 }

@@ -10,7 +10,7 @@ namespace Quorate.Replication.Upkeep.Stalls;
 /// Judges the member by its progress: pending entries get committed, committed ones applied, and applied ones dispatched to the
 /// watchers. It only observes, so an idle member is healthy. Probes, metrics and the verdict all read <see cref="Stalls"/>.
 /// </summary>
-internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applier applier, DatabaseCommitter committer)
+internal sealed class ProgressMonitor(MemberContext local, Worker writer, Applier applier, DatabaseWorker committer)
 {
     /// <summary>
     /// The committer may take this many times the usual limit before it counts as stalled. A database commit needs several syncs,

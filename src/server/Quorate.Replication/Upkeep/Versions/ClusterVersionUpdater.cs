@@ -14,7 +14,7 @@ namespace Quorate.Replication.Upkeep.Versions;
 internal sealed class ClusterVersionUpdater(MemberContext local, Proposer proposer)
 {
     private readonly MemberOptions _options = local.Options;
-    private readonly MemberLog _log = local.Log;
+    private readonly MemberLogger _log = local.Log;
     private readonly PeerVersions _versions = new(local);
     private Task _check = Task.CompletedTask;
 

@@ -15,7 +15,7 @@ internal sealed class PatchReleaseCheck(MemberContext local)
     private static readonly TimeSpan s_warnInterval = TimeSpan.FromDays(1);
 
     private readonly TimeProvider _time = local.Options.Time;
-    private readonly MemberLog _log = local.Log;
+    private readonly MemberLogger _log = local.Log;
     private readonly Dictionary<ulong, (string Version, long Since)> _outdated = [];
     private ClusterView? _checked;
     private long _last;

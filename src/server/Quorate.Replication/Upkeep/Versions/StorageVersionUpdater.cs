@@ -15,7 +15,7 @@ internal sealed class StorageVersionUpdater(MemberContext local, Applier applier
     private static readonly Version s_unversionedStorage = new(3, 5);
 
     private readonly MemberOptions _options = local.Options;
-    private readonly MemberLog _log = local.Log;
+    private readonly MemberLogger _log = local.Log;
     private readonly Backend _backend = applier.ReplicatedState.Backend;
 
     /// <summary>

@@ -91,7 +91,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         () => Task.FromResult(member.LeaderId != 0), member.Options.ElectionTimeout, member.Options.Time, Accounts.Supervisor));
 
     /// <summary>Calls of the JSON gateway that the server waits for when it stops.</summary>
-    internal GatewayCallCounter GatewayWork { get; } = new();
+    internal ActiveGatewayCalls GatewayWork { get; } = new();
 
     /// <summary>The maximum size of a message from a client, in bytes: --max-request-bytes plus 512 KiB.</summary>
     public int MaxReceiveBytes => MaxReceiveBytesOf(member);
@@ -207,7 +207,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     /// identify users, or if the call came through the JSON gateway, which ignores them.
     /// </summary>
     public string? CertifiedNameOf(ServerCallContext call) =>
-        options.ClientCertAuth && call is not GatewayCall && CallMetadata.CertificateOf(call) is { } certificate
+        options.ClientCertAuth && call is not GatewayCallContext && CallMetadata.CertificateOf(call) is { } certificate
             ? CommonName.Of(certificate)
             : null;
 

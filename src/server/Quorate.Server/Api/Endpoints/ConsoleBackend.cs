@@ -16,8 +16,8 @@ namespace Quorate.Server.Api.Endpoints;
 internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dispatcher)
 {
     /// <summary>
-    /// The maximum number of concurrent requests of each <see cref="CallerGroup"/>: root, other users, and callers without a
-    /// login. Further requests get the status 429.
+    /// The maximum number of concurrent requests of each <see cref="CallerPrivilegeLevel"/>: root, other users, and callers
+    /// without a login. Further requests get the status 429.
     /// </summary>
     private const int MaxInFlight = 32;
 
@@ -39,11 +39,11 @@ internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dis
             return;
         }
 
-        CallerGroup group = user switch
+        CallerPrivilegeLevel group = user switch
         {
-            _ when IsRoot(user) => CallerGroup.Root,
-            null => CallerGroup.Strangers,
-            _ => CallerGroup.Users,
+            _ when IsRoot(user) => CallerPrivilegeLevel.Root,
+            null => CallerPrivilegeLevel.Strangers,
+            _ => CallerPrivilegeLevel.Users,
         };
         try
         {
@@ -56,7 +56,7 @@ internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dis
         }
     }
 
-    private async Task RespondAsync(HttpContext http, string path, CallerGroup group)
+    private async Task RespondAsync(HttpContext http, string path, CallerPrivilegeLevel group)
     {
         ConnectionCallMemory charges = services.AccountFinder.ChargesOf(http);
         (IPAddress? address, int port) = (http.Connection.RemoteIpAddress, http.Connection.RemotePort);
@@ -70,7 +70,7 @@ internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dis
 
         // Tell nginx not to buffer the response, which would delay the progress reports in it.
         http.Response.Headers["X-Accel-Buffering"] = "no";
-        bool isRoot = group == CallerGroup.Root;
+        bool isRoot = group == CallerPrivilegeLevel.Root;
         var caller = new ConsoleCaller(client, services.Options.Console == ConsoleMode.ReadOnly, () => Task.FromResult(isRoot))
         {
             Group = group,

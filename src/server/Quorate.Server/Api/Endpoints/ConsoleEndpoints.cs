@@ -20,7 +20,7 @@ internal sealed class ConsoleEndpoints
     private readonly ServiceContext _services;
     private readonly ConsolePages _pages;
     private readonly ConsoleBackend _backend;
-    private readonly MemberTimeline _timeline;
+    private readonly LoadAndRevisionHistory _timeline;
 
     private ConsoleEndpoints(ServiceContext services, GrpcDispatcher dispatcher)
     {
@@ -28,7 +28,7 @@ internal sealed class ConsoleEndpoints
         _pages = new ConsolePages(services.Options.Console,
             () => services.Member.Cluster.Sorted.SelectMany(member => member.ClientUrls));
         _backend = new ConsoleBackend(services, dispatcher);
-        _timeline = new MemberTimeline(services.Member);
+        _timeline = new LoadAndRevisionHistory(services.Member);
     }
 
     /// <summary>Creates the routes; returns null if the server was started with --console=false.</summary>
@@ -73,7 +73,7 @@ internal sealed class ConsoleEndpoints
         ReadOnlyMemory<byte> json = path switch
         {
             "/quorate/load" => _timeline.LoadJson(caller, HotPrefixes()),
-            "/quorate/verdict" => Encoding.UTF8.GetBytes(VerdictJson.Of(_services.Member.Verdict).ToJsonString()),
+            "/quorate/verdict" => Encoding.UTF8.GetBytes(HealthVerdictJson.Of(_services.Member.Verdict).ToJsonString()),
             _ => _timeline.RevisionsJson(),
         };
         await context.Response.BodyWriter.WriteAsync(json, context.RequestAborted).ConfigureAwait(false);

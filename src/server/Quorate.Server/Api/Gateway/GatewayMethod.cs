@@ -19,7 +19,7 @@ namespace Quorate.Server.Api.Gateway;
 /// <summary>
 /// A gRPC method as the JSON gateway serves it: its requests and responses are JSON in the bodies of an HTTP POST.
 /// </summary>
-internal abstract class GatewayMethod(IMethod method, MethodCallRecorder recorder)
+internal abstract class GatewayMethod(IMethod method, MethodCallTelemetry recorder)
 {
     /// <summary>
     /// The options for writing responses. The relaxed encoder leaves HTML characters and most non-ASCII text unescaped.
@@ -32,11 +32,11 @@ internal abstract class GatewayMethod(IMethod method, MethodCallRecorder recorde
 
     public IMethod Method => method;
 
-    public MethodCallRecorder Recorder => recorder;
+    public MethodCallTelemetry Recorder => recorder;
 
     /// <summary>Reads the request, calls the service, and writes the response.</summary>
     /// <exception cref="RpcException">The call failed before any part of the response was written.</exception>
-    public abstract Task CallAsync(HttpContext http, GatewayCall call, GatewayLimits limits);
+    public abstract Task CallAsync(HttpContext http, GatewayCallContext call, GatewayLimits limits);
 }
 
 /// <summary>Reads requests and writes responses for unary and streaming methods.</summary>
@@ -59,7 +59,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
 
     private readonly Func<byte[], TRequest> _parse;
 
-    protected GatewayMethod(Method<TRequest, TResponse> method, MethodCallRecorder recorder)
+    protected GatewayMethod(Method<TRequest, TResponse> method, MethodCallTelemetry recorder)
         : base(method, recorder)
     {
         Func<DeserializationContext, TRequest> read = method.RequestMarshaller.ContextualDeserializer;
@@ -75,7 +75,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     protected MessageDescriptor RequestType { get; }
 
     /// <summary>Reads the request of a method that takes a single one.</summary>
-    protected async Task<TRequest> ReadRequestAsync(HttpContext http, GatewayCall call, GatewayLimits limits)
+    protected async Task<TRequest> ReadRequestAsync(HttpContext http, GatewayCallContext call, GatewayLimits limits)
     {
         var body = new JsonRequestReader(http.Request, call.Memory, limits, isStream: false);
         call.Request = await body.ReadAsync(json => Parse(json, call, limits), call.CancellationToken);
@@ -83,7 +83,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     }
 
     /// <summary>Converts a JSON request to its protobuf message, checks its size, and charges the call's memory for it.</summary>
-    protected TRequest Parse(ReadOnlySpan<byte> json, GatewayCall call, GatewayLimits limits)
+    protected TRequest Parse(ReadOnlySpan<byte> json, GatewayCallContext call, GatewayLimits limits)
     {
         byte[] bytes;
         try
@@ -111,7 +111,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     /// Sets the headers of a successful response, unless they are sent already. It also records the call's progress for a
     /// stopping server, and prepares the chunked body of a stream.
     /// </summary>
-    protected void BeginAnswer(HttpContext http, GatewayCall call)
+    protected void BeginAnswer(HttpContext http, GatewayCallContext call)
     {
         call.Work?.Progress();
         if (!http.Response.HasStarted)
@@ -133,7 +133,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     /// Converts a response to JSON and writes it in pieces, as fast as the client receives them. For a stream, the JSON is
     /// wrapped in a line <c>{"result":…}</c>. The caller must flush the last piece.
     /// </summary>
-    protected async Task WriteAsync(HttpContext http, GatewayCall call, TResponse response, CancellationToken cancellation)
+    protected async Task WriteAsync(HttpContext http, GatewayCallContext call, TResponse response, CancellationToken cancellation)
     {
         var message = (IMessage)response;
         long size = message.CalculateSize();
@@ -182,11 +182,11 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     /// their own message, which is truncated because it may quote a value of any size.
     /// </summary>
     private static string TextOf(Exception error) =>
-        (error is JsonException json ? LibraryErrorText.OfJson(json) : null)
+        (error is JsonException json ? LibraryErrorRewriter.OfJson(json) : null)
         ?? error.Message[..Math.Min(error.Message.Length, MaxErrorText)];
 
     /// <summary>The requests of a stream, which are consecutive JSON values in the body.</summary>
-    protected sealed class Requests(GatewayMethod<TRequest, TResponse> method, HttpContext http, GatewayCall call,
+    protected sealed class Requests(GatewayMethod<TRequest, TResponse> method, HttpContext http, GatewayCallContext call,
         GatewayLimits limits) : IAsyncStreamReader<TRequest>
     {
         private readonly JsonRequestReader _body = new(http.Request, call.Memory, limits, isStream: true);

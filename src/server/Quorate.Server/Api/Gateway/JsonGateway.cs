@@ -79,14 +79,14 @@ internal sealed class JsonGateway
 
     private async Task CallAsync(HttpContext http, GatewayMethod method)
     {
-        MethodCallRecorder recorder = method.Recorder;
+        MethodCallTelemetry recorder = method.Recorder;
         recorder.Started(version: null);
         Status status = ReadTimeout(http, out TimeSpan? timeout);
-        using (GatewayCallCounter.Call? work =
+        using (ActiveGatewayCalls.Call? work =
             recorder is { IsUnary: true, IsLongLived: false } ? _context.GatewayWork.Begin() : null)
         {
             ConnectionCallMemory charges = _context.AccountFinder.ChargesOf(http);
-            using var call = new GatewayCall(http, method.Method, charges, timeout, http.RequestAborted) { Work = work };
+            using var call = new GatewayCallContext(http, method.Method, charges, timeout, http.RequestAborted) { Work = work };
             using Activity? span = RequestSpans.BeginCall(call);
             Activity.Current = span ?? Activity.Current;
             try
@@ -117,7 +117,7 @@ internal sealed class JsonGateway
     /// Runs a call and returns its status. That is <see cref="Status.DefaultCancelled"/> if the call was cancelled and no error
     /// can be sent, because the client has disconnected or the response has already begun.
     /// </summary>
-    private async Task<Status> RunAsync(HttpContext http, GatewayMethod method, GatewayCall call)
+    private async Task<Status> RunAsync(HttpContext http, GatewayMethod method, GatewayCallContext call)
     {
         try
         {
@@ -241,7 +241,8 @@ internal sealed class JsonGateway
         public override void AddMethod<TRequest, TResponse>(
             Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse>? handler) =>
             Add(method, recorder => method.Name is "Range" or "Put" or "DeleteRange" or "Txn"
-                ? new KvGatewayMethod<TRequest, TResponse>(method, services.Kv, new CallRules(method.FullName, context), recorder)
+                ? new KvGatewayMethod<TRequest, TResponse>(method, services.Kv, new CheckedCallRunner(method.FullName, context),
+                recorder)
                 : new UnaryGatewayMethod<TRequest, TResponse>(method, handler!, recorder));
 
         public override void AddMethod<TRequest, TResponse>(
@@ -251,17 +252,17 @@ internal sealed class JsonGateway
         public override void AddMethod<TRequest, TResponse>(
             Method<TRequest, TResponse> method, DuplexStreamingServerMethod<TRequest, TResponse>? handler) =>
             Add(method, recorder => method is Method<WatchRequest, WatchResponse> watch
-                ? new WatchGatewayMethod(watch, services.Watches, new CallRules(method.FullName, context), recorder)
+                ? new WatchGatewayMethod(watch, services.Watches, new CheckedCallRunner(method.FullName, context), recorder)
                 : new StreamingGatewayMethod<TRequest, TResponse>(method, handler!, recorder));
 
-        private void Add(IMethod method, Func<MethodCallRecorder, GatewayMethod> create)
+        private void Add(IMethod method, Func<MethodCallTelemetry, GatewayMethod> create)
         {
             if (!services.Offers(method) || RpcMethod.All[method.FullName].Paths is not [_, ..] paths)
             {
                 return;
             }
 
-            GatewayMethod made = create(new MethodCallRecorder(method, metrics, context));
+            GatewayMethod made = create(new MethodCallTelemetry(method, metrics, context));
             foreach (string path in paths)
             {
                 Methods[path] = made;

@@ -12,7 +12,7 @@ namespace Quorate.Server.Api.Gateway;
 /// scheduler, as fast as the client receives them.
 /// </summary>
 internal sealed class KvGatewayMethod<TRequest, TResponse>(
-    Method<TRequest, TResponse> method, KvService service, CallRules rules, MethodCallRecorder recorder)
+    Method<TRequest, TResponse> method, KvService service, CheckedCallRunner rules, MethodCallTelemetry recorder)
     : GatewayMethod<TRequest, TResponse>(method, recorder)
     where TRequest : class
     where TResponse : class
@@ -23,7 +23,7 @@ internal sealed class KvGatewayMethod<TRequest, TResponse>(
     /// </summary>
     private const int SmallSize = 2048;
 
-    public override async Task CallAsync(HttpContext http, GatewayCall call, GatewayLimits limits)
+    public override async Task CallAsync(HttpContext http, GatewayCallContext call, GatewayLimits limits)
     {
         TRequest request = await ReadRequestAsync(http, call, limits);
         try
@@ -47,9 +47,9 @@ internal sealed class KvGatewayMethod<TRequest, TResponse>(
         }
     }
 
-    private async Task SendAsync(HttpContext http, GatewayCall call, LazyResponse response)
+    private async Task SendAsync(HttpContext http, GatewayCallContext call, LazyResponse response)
     {
-        long size = ResponseOutline.SizeOf(response, response.Message);
+        long size = KvResponseTemplate.SizeOf(response, response.Message);
         if (size > SmallSize)
         {
             response.Prolong();

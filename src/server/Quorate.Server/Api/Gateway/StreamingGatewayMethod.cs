@@ -13,10 +13,10 @@ internal sealed class StreamingGatewayMethod<TRequest, TResponse> : GatewayMetho
     where TRequest : class
     where TResponse : class
 {
-    private readonly Func<HttpContext, GatewayLimits, IServerStreamWriter<TResponse>, GatewayCall, Task> _handler;
+    private readonly Func<HttpContext, GatewayLimits, IServerStreamWriter<TResponse>, GatewayCallContext, Task> _handler;
 
     public StreamingGatewayMethod(Method<TRequest, TResponse> method, ServerStreamingServerMethod<TRequest, TResponse> handler,
-        MethodCallRecorder recorder)
+        MethodCallTelemetry recorder)
         : base(method, recorder)
     {
         _handler = async (http, limits, responses, call) =>
@@ -24,16 +24,16 @@ internal sealed class StreamingGatewayMethod<TRequest, TResponse> : GatewayMetho
     }
 
     public StreamingGatewayMethod(Method<TRequest, TResponse> method, DuplexStreamingServerMethod<TRequest, TResponse> handler,
-        MethodCallRecorder recorder)
+        MethodCallTelemetry recorder)
         : base(method, recorder)
     {
         _handler = (http, limits, responses, call) => handler(new Requests(this, http, call, limits), responses, call);
     }
 
-    public override Task CallAsync(HttpContext http, GatewayCall call, GatewayLimits limits) =>
+    public override Task CallAsync(HttpContext http, GatewayCallContext call, GatewayLimits limits) =>
         _handler(http, limits, new Responses(this, http, call), call);
 
-    private sealed class Responses(StreamingGatewayMethod<TRequest, TResponse> method, HttpContext http, GatewayCall call)
+    private sealed class Responses(StreamingGatewayMethod<TRequest, TResponse> method, HttpContext http, GatewayCallContext call)
         : IServerStreamWriter<TResponse>
     {
         public WriteOptions? WriteOptions { get; set; }

@@ -8,12 +8,12 @@ namespace Quorate.Server.Api.Gateway;
 /// Serves a unary gRPC method as JSON: the body of the HTTP request is one message, and so is that of the response.
 /// </summary>
 internal sealed class UnaryGatewayMethod<TRequest, TResponse>(
-    Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse> handler, MethodCallRecorder recorder)
+    Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse> handler, MethodCallTelemetry recorder)
     : GatewayMethod<TRequest, TResponse>(method, recorder)
     where TRequest : class
     where TResponse : class
 {
-    public override async Task CallAsync(HttpContext http, GatewayCall call, GatewayLimits limits)
+    public override async Task CallAsync(HttpContext http, GatewayCallContext call, GatewayLimits limits)
     {
         TRequest request = await ReadRequestAsync(http, call, limits);
         TResponse response = await handler(request, call);

@@ -14,14 +14,14 @@ namespace Quorate.Server.Api.Gateway;
 /// Serves the gRPC method Watch as JSON. It converts events one after another, as fast as the client receives them.
 /// </summary>
 internal sealed class WatchGatewayMethod(
-    Method<WatchRequest, WatchResponse> method, WatchService service, CallRules rules, MethodCallRecorder recorder)
+    Method<WatchRequest, WatchResponse> method, WatchService service, CheckedCallRunner rules, MethodCallTelemetry recorder)
     : GatewayMethod<WatchRequest, WatchResponse>(method, recorder)
 {
-    public override Task CallAsync(HttpContext http, GatewayCall call, GatewayLimits limits) => rules.RunStreamAsync(
+    public override Task CallAsync(HttpContext http, GatewayCallContext call, GatewayLimits limits) => rules.RunStreamAsync(
         () => service.WatchInFrames(new Requests(this, http, call, limits), new Frames(this, http, call), call), call);
 
-    private sealed class Frames(WatchGatewayMethod method, HttpContext http, GatewayCall call)
-        : IServerStreamWriter<LazyWatchResponse>, IResumableWriter
+    private sealed class Frames(WatchGatewayMethod method, HttpContext http, GatewayCallContext call)
+        : IServerStreamWriter<LazyWatchResponse>, IResumableStreamWriter
     {
         private readonly IHttpRequestLifetimeFeature? _request = http.Features.Get<IHttpRequestLifetimeFeature>();
 

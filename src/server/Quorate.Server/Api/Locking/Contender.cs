@@ -223,7 +223,7 @@ internal sealed class Contender
             Compare = { new Compare { Key = Key, Target = CompareTarget.Create, CreateRevision = entry.Created } },
             Success = { PutAndRead(new PutRequest { Key = Key, IgnoreValue = true, IgnoreLease = true }) },
         };
-        var response = (TxnResponse)await ProposeAsRootAsync(new() { Txn = txn }, _call as ICall).ConfigureAwait(false);
+        var response = (TxnResponse)await ProposeAsRootAsync(new() { Txn = txn }, _call as IQueuedCall).ConfigureAwait(false);
         _entry = response.Succeeded ? EntryOf(response) with { Writes = entry.Writes + 1 } : _entry;
     }
 
@@ -274,7 +274,7 @@ internal sealed class Contender
     /// <summary>
     /// Proposes a request as root, because the caller's token may have expired while the call waited for the lock.
     /// </summary>
-    private async ValueTask<object> ProposeAsRootAsync(InternalRaftRequest request, ICall? call) =>
+    private async ValueTask<object> ProposeAsRootAsync(InternalRaftRequest request, IQueuedCall? call) =>
         await Member.ProposeAsync(new(request) { Header = Member.Auth.HeaderOfRoot() }, call, default).ConfigureAwait(false);
 
     private async Task CleanUpAsync(InternalRaftRequest request)
@@ -319,7 +319,7 @@ internal sealed class Contender
     /// Stands in for the client's call in a clean-up proposal, which must outlive that call. It counts as cancelled only if the
     /// member is stopping and still has no leader after three election timeouts, because the whole cluster may be stopping.
     /// </summary>
-    private sealed class CleanUp(ServiceContext services, long start) : ICall
+    private sealed class CleanUp(ServiceContext services, long start) : IQueuedCall
     {
         public Account? Account => null;
 

@@ -22,23 +22,23 @@ internal static class GrpcRoutes
 
     public static GrpcMethodTable Make(GrpcServices services, ServiceContext context, MemberMetrics metrics)
     {
-        Dictionary<string, MemberCallObserver> observers = [];
+        Dictionary<string, GrpcMethodTelemetry> observers = [];
         var table = new GrpcMethodTable(method =>
-            services.Offers(method) ? observers[method.FullName] = new MemberCallObserver(method, metrics, context) : null);
+            services.Offers(method) ? observers[method.FullName] = new GrpcMethodTelemetry(method, metrics, context) : null);
         services.Bind(table);
         table.Replace(new KvMethod<RangeRequest>(Range, RangeRequest.Parser.ParseFrom, services.Kv, context, observers[Range]));
         table.Replace(new KvMethod<PutRequest>(Put, PutRequest.Parser.ParseFrom, services.Kv, context, observers[Put]));
         table.Replace(new KvMethod<DeleteRangeRequest>(
             DeleteRange, DeleteRangeRequest.Parser.ParseFrom, services.Kv, context, observers[DeleteRange]));
         table.Replace(new KvMethod<TxnRequest>(Txn, TxnRequest.Parser.ParseFrom, services.Kv, context, observers[Txn]));
-        table.Replace(new StreamMethod<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
+        table.Replace(new StreamingGrpcMethod<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
             KeepAlive, LeaseKeepAliveRequest.Parser.ParseFrom,
-            new CallRules(KeepAlive, context).Around<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
+            new CheckedCallRunner(KeepAlive, context).Around<LeaseKeepAliveRequest, LeaseKeepAliveResponse>(
                 services.Leases.LeaseKeepAlive),
             response => response.CalculateSize(), (response, memory) => response.WriteTo(memory.Span), observers[KeepAlive]));
-        table.Replace(new StreamMethod<WatchRequest, LazyWatchResponse>(
+        table.Replace(new StreamingGrpcMethod<WatchRequest, LazyWatchResponse>(
             Watch, WatchRequest.Parser.ParseFrom,
-            new CallRules(Watch, context).Around<WatchRequest, LazyWatchResponse>(services.Watches.WatchInFrames),
+            new CheckedCallRunner(Watch, context).Around<WatchRequest, LazyWatchResponse>(services.Watches.WatchInFrames),
             frame => frame.Size, (frame, memory) => frame.Write(memory.Span), observers[Watch]));
         return table;
     }

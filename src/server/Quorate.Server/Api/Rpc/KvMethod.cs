@@ -10,7 +10,7 @@ internal sealed class KvMethod<TRequest>(string path, MessageReader<TRequest> re
     CallObserver observer) : UnaryMethod<TRequest>(path, reader, observer)
     where TRequest : class, IMessage
 {
-    private readonly KvResponder _responder = new(service, new CallRules(path, context), observer);
+    private readonly KvCallRunner _responder = new(service, new CheckedCallRunner(path, context), observer);
 
     protected override Task RunAsync(TRequest request, GrpcCall call) => _responder.RunAsync(request, call);
 }

@@ -44,7 +44,8 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
                 SimpleToken = services.Member.Auth.NewTokenPrefix()
             };
             var response = (AuthenticateResponse)await services.Member
-                .ProposeAsync(new InternalRaftRequest { Authenticate = logged }, context as ICall, context.CancellationToken)
+                .ProposeAsync(new InternalRaftRequest { Authenticate = logged }, context as IQueuedCall,
+                context.CancellationToken)
                 .ConfigureAwait(false);
             if (revision == services.Member.Auth.Revision)
             {

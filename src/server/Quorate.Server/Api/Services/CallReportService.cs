@@ -46,7 +46,7 @@ internal sealed class CallReportService(ServiceContext services) : Protocol.Obse
         await job.TurnAsync();
         double seconds = request.Seconds > 0 ? Math.Min(request.Seconds, LoadMeter.MaxWindow.TotalSeconds) : DefaultSeconds;
         CallLoadResponse response = services.Calls.Load.Report(TimeSpan.FromSeconds(seconds)).ToMessage(reader);
-        var census = new HeldResourceCounter(reader);
+        var census = new CallerResourceCounter(reader);
         await job.TurnAsync();
         census.Add(services.AccountFinder.Open, asking: context);
         census.Add(services.Member.Leases);
@@ -66,14 +66,16 @@ internal sealed class CallReportService(ServiceContext services) : Protocol.Obse
         string? reader = await ReaderAsync(context).ConfigureAwait(false);
         if (context is ClientCall call)
         {
-            long bytes = LockScan.MaxResponseBytes + ((long)LockScan.BytesPerKey * services.Member.Leases.LeasedKeyCount);
+            long bytes = LockAndElectionFinder.MaxResponseBytes
+                + ((long)LockAndElectionFinder.BytesPerKey * services.Member.Leases.LeasedKeyCount);
             await call.AdmitAsync(bytes).ConfigureAwait(false);
             call.Memory.Charge(bytes);
         }
 
         Job job = services.AccountOf(context).StartJob();
         await job.TurnAsync();
-        var scan = new LockScan(services.Member, (key, end) => MayRead(reader, key, end), job, context.CancellationToken);
+        var scan = new LockAndElectionFinder(services.Member, (key, end) => MayRead(reader, key, end), job,
+            context.CancellationToken);
         LockListResponse response = await scan.RunAsync().ConfigureAwait(false);
         response.Header = services.Header();
         return response;

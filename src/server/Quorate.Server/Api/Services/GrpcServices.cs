@@ -30,7 +30,7 @@ internal sealed class GrpcServices(ServiceContext services)
     /// <summary>Binds the methods of all services.</summary>
     public void Bind(ServiceBinderBase to)
     {
-        var binder = new CallRulesBinder(to, services);
+        var binder = new CheckedCallBinder(to, services);
         KV.BindService(binder, Kv);
         Watch.BindService(binder, Watches);
         Lease.BindService(binder, Leases);

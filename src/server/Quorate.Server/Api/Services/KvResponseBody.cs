@@ -10,7 +10,7 @@ namespace Quorate.Server.Api.Services;
 /// The body of a gRPC response with key-value pairs. The rows in the database are already encoded pairs (spec 01 §3), so they are
 /// copied only once, from the database's pages to the output, however large the response is.
 /// </summary>
-internal sealed class KvResponseBody(LazyResponse response) : IBody
+internal sealed class KvResponseBody(LazyResponse response) : IOutgoingBody
 {
     // Tags of the fields in a key-value pair.
     private const byte KeyTag = 0x0a;
@@ -21,10 +21,10 @@ internal sealed class KvResponseBody(LazyResponse response) : IBody
 
     private const int MaxNumbers = 4 * WireFieldWriter.MaxField;
 
-    private readonly ResponseOutline _outline = new(response);
+    private readonly KvResponseTemplate _outline = new(response);
     private int _outlineSent;
     private int _nextGap;
-    private ResponseOutline.Gap _gap;
+    private KvResponseTemplate.Gap _gap;
     private RowCursor _cursor;
 
     /// <summary>

@@ -220,7 +220,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         {
             IEnumerable<string> counts = message.Responses.Select(each => CountText(response, each.ResponseRange));
             SlowCallLog.LogSlowRead(services.Member, "read-only txn ", took, RequestLogText.Of(request),
-                $"responses:<{string.Join(' ', counts)}> size:{ResponseOutline.SizeOf(response, message)}");
+                $"responses:<{string.Join(' ', counts)}> size:{KvResponseTemplate.SizeOf(response, message)}");
         }
 
         return response;
@@ -253,7 +253,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         {
             var message = (RangeResponse)response.Message;
             SlowCallLog.LogSlowRead(services.Member, "read-only range ", took, RequestLogText.OfCall(request),
-                $"{CountText(response, message)} size:{ResponseOutline.SizeOf(response, message)}");
+                $"{CountText(response, message)} size:{KvResponseTemplate.SizeOf(response, message)}");
         }
     }
 

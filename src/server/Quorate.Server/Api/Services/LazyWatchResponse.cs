@@ -22,7 +22,7 @@ namespace Quorate.Server.Api.Services;
 /// The bytes of previous values in the earlier fragments, if this response continues a fragmented one; otherwise 0.
 /// </param>
 internal sealed class LazyWatchResponse(IMember member, WatchOutput output, PreviousValueReader? previous, int start = 0,
-    long previousBytes = 0) : IBody
+    long previousBytes = 0) : IOutgoingBody
 {
     /// <summary>The maximum number of events that one call of <see cref="AddEvents"/> adds.</summary>
     public const int EventsPerStep = 32;
@@ -77,7 +77,7 @@ internal sealed class LazyWatchResponse(IMember member, WatchOutput output, Prev
     public int Size => (HeadSize + _eventBytes) is var size && size <= s_maxSize ? (int)size : throw new RpcException(
         new Status(StatusCode.ResourceExhausted, $"trying to send message larger than max ({size} vs. {s_maxSize})"));
 
-    long IBody.Size => MessagePrefix.Length + Size;
+    long IOutgoingBody.Size => MessagePrefix.Length + Size;
 
     /// <summary>The encoded size in bytes of all fields of the message except its events.</summary>
     private int HeadSize =>

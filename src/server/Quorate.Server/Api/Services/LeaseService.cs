@@ -15,7 +15,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     private const long GrantCost = 64;
     private const int KeysInStep = 256;
 
-    private readonly RequestPipeline _renewals = new();
+    private readonly PipelinedStreamHandler _renewals = new();
 
     public override async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
     {
@@ -55,7 +55,8 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         IServerStreamWriter<LeaseKeepAliveResponse> responseStream, ServerCallContext context)
     {
         return _renewals.RunAsync(cancellation => StartRenewalAsync(requestStream, context, cancellation),
-            LeaseTtlCorrection.Updater(id => RenewAsync(new() { ID = id }, context, context.CancellationToken)), responseStream,
+            QueuedRenewalTtlCorrection.Updater(id => RenewAsync(new() { ID = id }, context, context.CancellationToken)),
+            responseStream,
             (context as ClientCall)?.Memory ?? new CallMemory(services.AccountOf(context)), context.CancellationToken);
     }
 
@@ -157,7 +158,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     {
         using System.Diagnostics.Activity? span = RequestSpans.Begin(request);
         ResponseHeader header = services.Header();
-        long ttl = await services.Member.RenewLeaseAsync(request.ID, context as ICall, cancellation).ConfigureAwait(false);
+        long ttl = await services.Member.RenewLeaseAsync(request.ID, context as IQueuedCall, cancellation).ConfigureAwait(false);
         if (ttl > 0 && services.Member.IsLeader)
         {
             services.Member.Options.Metrics.LeasesRenewed.Add();

@@ -10,7 +10,7 @@ namespace Quorate.Server.Api.Services;
 
 /// <summary>
 /// Sets, deletes and lists the limits of users and prefixes. A limit is stored as the name of a role, so a change adds the new
-/// <see cref="LimitRole"/> and then deletes the old one. In between the lower maximum applies, so an interrupted change leaves
+/// <see cref="StoredLimit"/> and then deletes the old one. In between the lower maximum applies, so an interrupted change leaves
 /// either the old limit or the new one in force.
 /// </summary>
 internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
@@ -20,9 +20,9 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
     public override async Task<LimitResponse> LimitSet(LimitRequest request, ServerCallContext context)
     {
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
-        List<LimitRole> wanted = Parse(request, needsMax: true);
+        List<StoredLimit> wanted = Parse(request, needsMax: true);
         CheckNew(wanted);
-        foreach (LimitRole limit in wanted)
+        foreach (StoredLimit limit in wanted)
         {
             List<string> old = RolesOf(limit);
             if (!old.Remove(limit.Name))
@@ -45,9 +45,9 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
     public override async Task<LimitResponse> LimitDelete(LimitRequest request, ServerCallContext context)
     {
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
-        List<LimitRole> unwanted = Parse(request, needsMax: false);
+        List<StoredLimit> unwanted = Parse(request, needsMax: false);
         LimitResponse response = await DescribeAsync(unwanted, caller).ConfigureAwait(false);
-        foreach (LimitRole limit in unwanted)
+        foreach (StoredLimit limit in unwanted)
         {
             await DeleteRolesAsync(RolesOf(limit), caller, context).ConfigureAwait(false);
         }
@@ -62,17 +62,17 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
             .ConfigureAwait(false);
     }
 
-    private static List<LimitRole> Parse(LimitRequest request, bool needsMax)
+    private static List<StoredLimit> Parse(LimitRequest request, bool needsMax)
     {
         if (request.Limits.Count is 0 or > LimitMetrics.MaxLimits)
         {
             throw Invalid($"a request must name between 1 and {LimitMetrics.MaxLimits} limits");
         }
 
-        List<LimitRole> limits = [];
+        List<StoredLimit> limits = [];
         foreach (Limit given in request.Limits)
         {
-            var limit = new LimitRole(given.Kind, given.Subject, given.Max);
+            var limit = new StoredLimit(given.Kind, given.Subject, given.Max);
             string? fault = given switch
             {
                 { Kind: < Limit.Types.Kind.WritesPerSecond or > Limit.Types.Kind.Keys } => "the kind of a limit is not known",
@@ -90,10 +90,10 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
 
     private static EtcdException Invalid(string reason) => new(StatusCode.InvalidArgument, "etcdserver: " + reason);
 
-    private void CheckNew(List<LimitRole> wanted)
+    private void CheckNew(List<StoredLimit> wanted)
     {
         int count = services.Limits.All.Count;
-        foreach (LimitRole limit in wanted)
+        foreach (StoredLimit limit in wanted)
         {
             if (!limit.IsOfPrefix && !services.Member.Auth.View.Users.ContainsKey(limit.User))
             {
@@ -111,18 +111,18 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
     /// Returns the names of the roles that store a limit, by descending maximum. The lowest one is in force, so deleting the
     /// roles in this order does not change the limit until the last is gone.
     /// </summary>
-    private List<string> RolesOf(LimitRole limit)
+    private List<string> RolesOf(StoredLimit limit)
     {
         List<string> names = [];
         foreach (string name in services.Member.Auth.View.Roles.Keys)
         {
-            if (LimitRole.Parse(name)?.IsSameLimit(limit) == true)
+            if (StoredLimit.Parse(name)?.IsSameLimit(limit) == true)
             {
                 names.Add(name);
             }
         }
 
-        names.Sort(static (left, right) => LimitRole.Parse(right)!.Max.CompareTo(LimitRole.Parse(left)!.Max));
+        names.Sort(static (left, right) => StoredLimit.Parse(right)!.Max.CompareTo(StoredLimit.Parse(left)!.Max));
         return names;
     }
 
@@ -155,7 +155,7 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
     }
 
     /// <param name="wanted">The limits to describe; null for all.</param>
-    private async Task<LimitResponse> DescribeAsync(List<LimitRole>? wanted, AuthInfo? caller)
+    private async Task<LimitResponse> DescribeAsync(List<StoredLimit>? wanted, AuthInfo? caller)
     {
         List<ActiveLimit> found = [];
         List<Task> scans = [];
@@ -189,7 +189,7 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
     /// Root sees all limits, and so does everybody while authentication is off. Other users see their own, and those of prefixes
     /// that they may read as a whole.
     /// </summary>
-    private bool MaySee(AuthInfo? caller, LimitRole limit)
+    private bool MaySee(AuthInfo? caller, StoredLimit limit)
     {
         AuthView view = services.Member.Auth.View;
         if (caller is null || view.HasRootRole(caller.Username))

@@ -18,8 +18,8 @@ internal sealed class PeerContactService(ServiceContext services) : Contacts.Con
     {
         ContactListResponse response = services.Member.Report;
         response.Header = services.Header(0);
-        response.QuorateVersion = QuorateBuild.Current.Version;
-        response.QuorateCommit = QuorateBuild.Current.Commit ?? "";
+        response.QuorateVersion = QuorateBuildInfo.Current.Version;
+        response.QuorateCommit = QuorateBuildInfo.Current.Commit ?? "";
         IReadOnlyList<MemberObservation> members = services.Member.Verdict.Members;
         foreach (Contact contact in response.Contacts)
         {

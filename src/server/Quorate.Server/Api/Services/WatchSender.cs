@@ -27,7 +27,7 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
     private static readonly WriteOptions s_last = new();
 
     private readonly LoopPacer _pace = new(stream.Account);
-    private readonly IResumableWriter? _resumable = writer as IResumableWriter;
+    private readonly IResumableStreamWriter? _resumable = writer as IResumableStreamWriter;
     private readonly IServerStreamWriter<LazyWatchResponse>? _frames = writer as IServerStreamWriter<LazyWatchResponse>;
     private long _unsent;
 

@@ -8,11 +8,11 @@ namespace Quorate.Server.Api.Tenants;
 /// gets a new <c>Role</c>. The lock of <see cref="TenantLimits"/> guards <see cref="InFlight"/> and the methods that take a
 /// reservation.
 /// </summary>
-internal abstract class ActiveLimit(LimitRole role)
+internal abstract class ActiveLimit(StoredLimit role)
 {
     private long _refusals;
 
-    public LimitRole Role { get; set; } = role;
+    public StoredLimit Role { get; set; } = role;
 
     /// <summary>
     /// How much of the limit is used now, in its own unit, such as bytes or leases. Reservations are not included. It is

@@ -8,7 +8,7 @@ namespace Quorate.Server.Api.Tenants;
 /// Limits the number of keys that exist under a prefix. The key index knows that number without a scan. The key of a pending put
 /// keeps its room even if it is deleted meanwhile, because the put may create it again.
 /// </summary>
-internal sealed class KeyCountLimit(LimitRole role, Keyspace keyspace) : ActiveLimit(role)
+internal sealed class KeyCountLimit(StoredLimit role, Keyspace keyspace) : ActiveLimit(role)
 {
     private readonly KeyRange _range = new(role.Subject.ToByteArray(), KeyRange.EndOfPrefix(role.Subject.Span));
 

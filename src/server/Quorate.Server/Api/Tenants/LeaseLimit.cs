@@ -3,7 +3,7 @@ using Quorate.Mvcc.Leasing;
 namespace Quorate.Server.Api.Tenants;
 
 /// <summary>Limits the leases of a user, whichever member has granted them.</summary>
-internal sealed class LeaseLimit(LimitRole role, LeaseOwners owners) : ActiveLimit(role)
+internal sealed class LeaseLimit(StoredLimit role, LeaseOwners owners) : ActiveLimit(role)
 {
     private readonly string _user = role.User;
 

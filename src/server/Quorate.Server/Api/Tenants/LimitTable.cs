@@ -32,7 +32,7 @@ internal sealed class LimitTable
     public IReadOnlyList<ActiveLimit> All { get; }
 
     /// <summary>Orders limits: users before prefixes, then by subject, then by kind.</summary>
-    public static int Compare(LimitRole left, LimitRole right)
+    public static int Compare(StoredLimit left, StoredLimit right)
     {
         int order = left.IsOfPrefix.CompareTo(right.IsOfPrefix);
         order = order != 0 ? order : left.Subject.Span.SequenceCompareTo(right.Subject.Span);

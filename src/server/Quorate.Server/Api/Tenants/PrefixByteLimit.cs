@@ -8,7 +8,7 @@ namespace Quorate.Server.Api.Tenants;
 /// is added to a running sum. A background scan computes the sum when it is first needed, and again after a compaction or a
 /// snapshot has made it outdated.
 /// </summary>
-internal sealed class PrefixByteLimit(LimitRole role, Keyspace keyspace, SizeScanRunner scans) : ActiveLimit(role)
+internal sealed class PrefixByteLimit(StoredLimit role, Keyspace keyspace, PrefixSizeScanRunner scans) : ActiveLimit(role)
 {
     private readonly Lock _lock = new();
     private readonly KeyRange _range = new(role.Subject.ToByteArray(), KeyRange.EndOfPrefix(role.Subject.Span));

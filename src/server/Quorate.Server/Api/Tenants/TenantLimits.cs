@@ -15,14 +15,14 @@ namespace Quorate.Server.Api.Tenants;
 /// <remarks>
 /// Concurrent requests must not all see the same free room. So a request reserves its largest possible cost under a lock before
 /// it is proposed, and the reservation is released only when the write has been applied, and so counts as used, or has been
-/// refused. If its outcome is unknown, <c>UncertainWrites</c> keeps the reservation. Reservations are local to a member, so
-/// concurrent writes through several members can together exceed a limit.
+/// refused. If its outcome is unknown, <c>UncertainWriteReservations</c> keeps the reservation. Reservations are local to a
+/// member, so concurrent writes through several members can together exceed a limit.
 /// </remarks>
 internal sealed class TenantLimits
 {
     private readonly IMember _member;
-    private readonly SizeScanRunner _scans;
-    private readonly UncertainWrites _uncertain;
+    private readonly PrefixSizeScanRunner _scans;
+    private readonly UncertainWriteReservations _uncertain;
     private readonly Lock _loadLock = new();
     private readonly Lock _lock = new();
 
@@ -37,8 +37,8 @@ internal sealed class TenantLimits
     public TenantLimits(IMember member)
     {
         _member = member;
-        _scans = new SizeScanRunner(member);
-        _uncertain = new UncertainWrites(member, Release);
+        _scans = new PrefixSizeScanRunner(member);
+        _uncertain = new UncertainWriteReservations(member, Release);
         member.Auth.Changed += Load;
         Load();
     }
@@ -50,7 +50,7 @@ internal sealed class TenantLimits
     /// Proposes a request, unless it would exceed a limit of its user or of a prefix. In that case the result fails with
     /// RESOURCE_EXHAUSTED.
     /// </summary>
-    public ValueTask<object> ProposeAsync(InternalRaftRequest request, ICall? call, CancellationToken cancellation) =>
+    public ValueTask<object> ProposeAsync(InternalRaftRequest request, IQueuedCall? call, CancellationToken cancellation) =>
         _table?.LimitsOf(request) is { } limits
             ? ProposeWithinAsync(request, limits, call, call?.CancellationToken ?? cancellation)
             : _member.ProposeAsync(request, call, cancellation);
@@ -77,7 +77,7 @@ internal sealed class TenantLimits
         }
     }
 
-    private async ValueTask<object> ProposeWithinAsync(InternalRaftRequest request, List<ActiveLimit> limits, ICall? call,
+    private async ValueTask<object> ProposeWithinAsync(InternalRaftRequest request, List<ActiveLimit> limits, IQueuedCall? call,
         CancellationToken cancellation)
     {
         // Check the permissions before reserving. Without this, a user could fill the limit of another user's prefix with writes
@@ -209,10 +209,10 @@ internal sealed class TenantLimits
     {
         lock (_loadLock)
         {
-            List<LimitRole> roles = [];
+            List<StoredLimit> roles = [];
             foreach (string name in _member.Auth.View.Roles.Keys)
             {
-                if (LimitRole.Parse(name) is { } role)
+                if (StoredLimit.Parse(name) is { } role)
                 {
                     roles.Add(role);
                 }
@@ -236,12 +236,12 @@ internal sealed class TenantLimits
     /// Returns one limit for each kind and subject among the sorted roles. A limit that is already in force keeps its object, and
     /// so its measured use and its reservations.
     /// </summary>
-    private List<ActiveLimit> Activate(List<LimitRole> roles)
+    private List<ActiveLimit> Activate(List<StoredLimit> roles)
     {
         IReadOnlyList<ActiveLimit> old = All;
         List<ActiveLimit> limits = [];
         int next = 0;
-        foreach (LimitRole role in roles)
+        foreach (StoredLimit role in roles)
         {
             if (limits.Count > 0 && limits[^1].Role.IsSameLimit(role))
             {
@@ -260,7 +260,7 @@ internal sealed class TenantLimits
         return limits;
     }
 
-    private ActiveLimit Create(LimitRole role) => role.Kind switch
+    private ActiveLimit Create(StoredLimit role) => role.Kind switch
     {
         Kind.WritesPerSecond => new WriteRateLimit(role, _member.Options.Time),
         Kind.Watchers => new WatcherLimit(role, WatchesOf(role.User)),

@@ -6,7 +6,7 @@ namespace Quorate.Server.Api.Tenants;
 /// Limits the puts and lease grants of a user on this member. It is a leaky bucket: each write adds one to its level, and
 /// <c>Role.Max</c> is both its capacity and what drains from it in a second.
 /// </summary>
-internal sealed class WriteRateLimit(LimitRole role, TimeProvider time) : ActiveLimit(role)
+internal sealed class WriteRateLimit(StoredLimit role, TimeProvider time) : ActiveLimit(role)
 {
     private readonly Lock _lock = new();
     private readonly long _start = time.GetTimestamp();

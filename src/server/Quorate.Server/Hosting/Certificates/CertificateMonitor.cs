@@ -8,7 +8,7 @@ namespace Quorate.Server.Hosting.Certificates;
 /// soon or cannot be used as findings of the member, the concerns that appear in its log and in the cluster's health assessment.
 /// </summary>
 /// <param name="secret">Null if the member has no cluster secret.</param>
-internal sealed class CertificateMonitor(Member member, IReadOnlyList<TlsRoleInspector> uses, ClusterSecretMonitor? secret)
+internal sealed class CertificateMonitor(Member member, IReadOnlyList<TlsCertificateInspector> uses, ClusterSecretMonitor? secret)
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(2);
 

@@ -13,8 +13,8 @@ namespace Quorate.Server.Hosting.Certificates;
 /// been retired, and reports the callers that still use a previous CA or an expiring certificate. It also warns if the cluster
 /// allows plain HTTP or has authentication disabled.
 /// </summary>
-internal sealed class ClusterSecretMonitor(Member member, SecretFlags flags, ReloadingFile<ClusterSecret> file,
-    TlsCallerRegistry peers, TlsCallerRegistry clients, EtcdLog log)
+internal sealed class ClusterSecretMonitor(Member member, ClusterSecretFlags flags, ReloadingFile<ClusterSecret> file,
+    CallerCertificateRegistry peers, CallerCertificateRegistry clients, EtcdLog log)
 {
     /// <summary>
     /// The maximum number of callers that are reported for using a previous CA, and likewise for an expiring certificate. It is
@@ -35,14 +35,14 @@ internal sealed class ClusterSecretMonitor(Member member, SecretFlags flags, Rel
                 ("fingerprint", secret.Fingerprint), ("trusts-previous-cas", secret.TrustsPrevious));
         }
 
-        foreach (TlsCallerRegistry.Caller caller in peers.CloseUntrusted(secret.Peers.Anchors)
+        foreach (CallerCertificateRegistry.Caller caller in peers.CloseUntrusted(secret.Peers.Anchors)
             .Concat(clients.CloseUntrusted(secret.Clients.Anchors)).Where(each => each.IsListed))
         {
             log.Warn("closing a connection whose CA has been retired", ("owner", $"{caller}"), ("issuer", caller.Issuer));
         }
 
         string[] current = [secret.Peers.Certificate.Subject, secret.Clients.Certificate.Subject];
-        IEnumerable<TlsCallerRegistry.Caller> previous = peers.List().Concat(clients.List())
+        IEnumerable<CallerCertificateRegistry.Caller> previous = peers.List().Concat(clients.List())
             .Where(each => !current.Contains(each.Issuer)).OrderBy(each => each.Owner, StringComparer.Ordinal);
         member.Findings.Secret = new SecretReport
         {

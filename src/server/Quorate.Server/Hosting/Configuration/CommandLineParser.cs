@@ -19,7 +19,7 @@ internal sealed class CommandLineParser
 
     private readonly Queue<string> _arguments;
     private readonly ConfiguredValues _result = new();
-    private readonly List<(OldFlag Flag, string Value)> _renamed = [];
+    private readonly List<(LegacyEtcdFlag Flag, string Value)> _renamed = [];
 
     private CommandLineParser(IReadOnlyList<string> arguments) => _arguments = new Queue<string>(arguments);
 
@@ -52,7 +52,7 @@ internal sealed class CommandLineParser
             ParseFlag(parts[0], parts.ElementAtOrDefault(1));
         }
 
-        OldFlag.Apply(_renamed, _result.Values);
+        LegacyEtcdFlag.Apply(_renamed, _result.Values);
         return _arguments.TryPeek(out string? extra) ? throw new OptionsException($"\"{extra}\" is not a valid flag") : _result;
     }
 
@@ -69,7 +69,7 @@ internal sealed class CommandLineParser
             throw new HelpException();
         }
 
-        OldFlag? old = OldFlag.Find(name);
+        LegacyEtcdFlag? old = LegacyEtcdFlag.Find(name);
         if (old is { Flag: null })
         {
             SkipRemovedFlag(old, value);
@@ -97,7 +97,7 @@ internal sealed class CommandLineParser
         }
     }
 
-    private void SkipRemovedFlag(OldFlag old, string? value)
+    private void SkipRemovedFlag(LegacyEtcdFlag old, string? value)
     {
         value ??= old.TakesValue && _arguments.TryPeek(out string? next) && !next.StartsWith('-') ? _arguments.Dequeue() : "";
         if (!old.Accepts(value))

@@ -15,7 +15,7 @@ internal sealed class ConfigFile
     private readonly string _path;
     private readonly ConfiguredValues _result = new();
     private readonly Dictionary<string, int> _lines = [];
-    private readonly List<(OldFlag Flag, string Value)> _renamed = [];
+    private readonly List<(LegacyEtcdFlag Flag, string Value)> _renamed = [];
     private int? _secretLine;
 
     private ConfigFile(string path) => _path = path;
@@ -48,7 +48,7 @@ internal sealed class ConfigFile
                 case YamlValue.Mapping { Entries.Count: > 0 } top:
                     _secretLine ??= FindSecretLine(top);
                     ReadSection(top, "");
-                    OldFlag.Apply(_renamed, _result.Values);
+                    LegacyEtcdFlag.Apply(_renamed, _result.Values);
                     break;
                 case YamlValue.Mapping or YamlValue.Scalar { IsNull: true }:
                     _result.Warn("the configuration file has no settings: all have their defaults", ("path", _path));
@@ -110,7 +110,7 @@ internal sealed class ConfigFile
                     throw ErrorAt(line, $"{key} must contain nested settings, each on its own indented line");
                 }
             }
-            else if (OldFlag.Find(key) is { } old && old.Accepts((value as YamlValue.Scalar)?.Text ?? ""))
+            else if (LegacyEtcdFlag.Find(key) is { } old && old.Accepts((value as YamlValue.Scalar)?.Text ?? ""))
             {
                 SetOld(old, key, value, line);
             }
@@ -173,7 +173,7 @@ internal sealed class ConfigFile
         _lines[key] = line;
     }
 
-    private void SetOld(OldFlag old, string key, YamlValue value, int line)
+    private void SetOld(LegacyEtcdFlag old, string key, YamlValue value, int line)
     {
         string text = "";
         if (old.Flag is { } renamed && value is not YamlValue.Scalar { IsNull: true }

@@ -14,7 +14,7 @@ internal static class EnvironmentVariables
     public static void AddTo(ConfiguredValues configured, IReadOnlyDictionary<string, string> environment)
     {
         Dictionary<string, FlagDefinition> byVariable = ServerFlags.All.ToDictionary(flag => flag.Variable);
-        var renamed = new List<(OldFlag Flag, string Value)>();
+        var renamed = new List<(LegacyEtcdFlag Flag, string Value)>();
         foreach ((string variable, string given) in environment.OrderBy(pair => pair.Key, StringComparer.Ordinal))
         {
             if (!variable.StartsWith("ETCD_", StringComparison.Ordinal)
@@ -28,7 +28,7 @@ internal static class EnvironmentVariables
             {
                 configured.Warn("cannot set special environment variable", ("key", variable), ("value", value));
             }
-            else if (OldFlag.FindVariable(variable) is { } old && old.Accepts(value))
+            else if (LegacyEtcdFlag.FindVariable(variable) is { } old && old.Accepts(value))
             {
                 configured.Warn(old.Warning(value), ("environment-variable", variable));
                 if (old.Flag is not null && value.Length > 0)
@@ -60,7 +60,7 @@ internal static class EnvironmentVariables
             }
         }
 
-        OldFlag.Apply(renamed, configured.Values);
+        LegacyEtcdFlag.Apply(renamed, configured.Values);
     }
 
     private static void Validate(FlagDefinition flag, string variable, string value)

@@ -53,7 +53,7 @@ internal sealed class DiscoveryClient(string name, ClusteringFlags clustering, E
     public ValueTask DisposeAsync() => _client.DisposeAsync();
 
     /// <exception cref="IOException">The TLS files cannot be used.</exception>
-    internal static EtcdClientOptions ToOptions(DiscoveryFlags flags, EtcdLog log) => new ConnectionSettings
+    internal static EtcdClientOptions ToOptions(DiscoveryFlags flags, EtcdLog log) => new ConnectionFlagValues
     {
         Endpoints = [.. flags.Endpoints.Value.Select(endpoint =>
             ClientEndpoint.GetValidationError(endpoint) is { } error ? throw new OptionsException(error) : endpoint)],

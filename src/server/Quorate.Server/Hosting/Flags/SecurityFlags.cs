@@ -8,7 +8,7 @@ internal sealed class SecurityFlags(FlagReader flags)
     private const string ClientSection = "client-transport-security.";
     private const string PeerSection = "peer-transport-security.";
 
-    public SecretFlags Secret { get; } = new(flags.OnlyInQuorate);
+    public ClusterSecretFlags Secret { get; } = new(flags.OnlyInQuorate);
 
     public Flag<string> CertFile { get; } = flags.Text("cert-file", "",
         "Path of the TLS certificate that the server presents to clients.",

@@ -33,8 +33,8 @@ internal sealed class JoinNetwork : IJoinNetwork
     private static readonly TimeSpan s_changeTimeout = TimeSpan.FromSeconds(10);
 
     private readonly JoinFlags _flags;
-    private readonly AddressedMemberIds _calls;
-    private readonly ConnectionSettings _tls;
+    private readonly OwnIdsExpectedByPeers _calls;
+    private readonly ConnectionFlagValues _tls;
     private readonly bool _allowsPlainLogin;
     private readonly ConcurrentDictionary<JoinEndpoint, string?> _tokens = new();
 
@@ -47,10 +47,10 @@ internal sealed class JoinNetwork : IJoinNetwork
     /// <param name="urls">The endpoints of --join, with their schemes.</param>
     /// <param name="tls">The settings for endpoints with TLS; null for the defaults.</param>
     /// <exception cref="IOException">A file cannot be read.</exception>
-    public JoinNetwork(JoinFlags flags, IReadOnlyList<EtcdUrl> urls, FileTlsOptions? tls, AddressedMemberIds calls)
+    public JoinNetwork(JoinFlags flags, IReadOnlyList<EtcdUrl> urls, FileTlsOptions? tls, OwnIdsExpectedByPeers calls)
     {
         (_flags, _calls, _allowsPlainLogin) = (flags, calls, urls.Any(url => !url.IsTls));
-        _tls = new ConnectionSettings { Tls = tls };
+        _tls = new ConnectionFlagValues { Tls = tls };
         _ = ReadPassword();
     }
 
@@ -65,7 +65,7 @@ internal sealed class JoinNetwork : IJoinNetwork
                 return [new JoinEndpoint(url)];
             }
 
-            IPAddress[] addresses = await MemberAddresses.FindAsync(parsed.Host, limit).ConfigureAwait(false);
+            IPAddress[] addresses = await MemberHostResolver.FindAsync(parsed.Host, limit).ConfigureAwait(false);
             return [.. addresses.Select(address => new JoinEndpoint(url, address.ToString()))];
         }, s_timeout, cancellation);
 
@@ -270,7 +270,7 @@ internal sealed class JoinNetwork : IJoinNetwork
     private Task<T> InvokeAsync<T>(JoinEndpoint endpoint, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call,
         TimeSpan timeout, CancellationToken cancellation) => TryAsync(async limit =>
     {
-        ConnectionSettings anonymous = SettingsFor(endpoint) with { DialTimeout = timeout, CallTimeout = timeout };
+        ConnectionFlagValues anonymous = SettingsFor(endpoint) with { DialTimeout = timeout, CallTimeout = timeout };
         try
         {
             return await SendAsync(anonymous with { Token = _tokens.GetValueOrDefault(endpoint) ?? "" }).ConfigureAwait(false);
@@ -280,7 +280,7 @@ internal sealed class JoinNetwork : IJoinNetwork
             return await SendAsync(anonymous with { User = _flags.User.Value, Password = ReadPassword() }).ConfigureAwait(false);
         }
 
-        async Task<T> SendAsync(ConnectionSettings settings)
+        async Task<T> SendAsync(ConnectionFlagValues settings)
         {
             // Connect to exactly the endpoint's address, because each address of a name may belong to a different member.
             EtcdClientOptions any = settings.ToOptions();
@@ -300,8 +300,8 @@ internal sealed class JoinNetwork : IJoinNetwork
 
     private static bool UsesTls(JoinEndpoint endpoint) => ClientEndpoint.Parse(endpoint.Url).UsesTls(hasTlsOptions: false);
 
-    private ConnectionSettings SettingsFor(JoinEndpoint endpoint) =>
-        (UsesTls(endpoint) ? _tls : new ConnectionSettings()) with { Endpoints = [endpoint.Url] };
+    private ConnectionFlagValues SettingsFor(JoinEndpoint endpoint) =>
+        (UsesTls(endpoint) ? _tls : new ConnectionFlagValues()) with { Endpoints = [endpoint.Url] };
 
     /// <summary>
     /// Returns the password from --join-password-file or, without that flag, from --join-password. The file is read anew for each

@@ -18,7 +18,7 @@ namespace Quorate.Server.Hosting.Network;
 /// For a member that has --join and no data, records the member ids to which peers address their requests; null for any other
 /// member.
 /// </param>
-internal sealed class PeerListener(PeerTransport transport, bool isNewCluster, AddressedMemberIds? calls) : IAsyncDisposable
+internal sealed class PeerListener(PeerTransport transport, bool isNewCluster, OwnIdsExpectedByPeers? calls) : IAsyncDisposable
 {
     private readonly TaskCompletionSource<RequestDelegate> _answers = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task<WebApplication>? _application;

@@ -22,7 +22,7 @@ internal static class PeerTransportFactory
 
     public static PeerTransport Create(TlsFiles tls, EtcdOptions options, EtcdLog log)
     {
-        var refusals = new CertificateRejectionLog(log);
+        var refusals = new OutboundTlsRejectionLog(log);
         TimeSpan dialTimeout = TimeSpan.FromSeconds(1) + TimeSpan.FromMilliseconds(options.Member.ElectionTimeout.Value);
         var handler = new SocketsHttpHandler
         {

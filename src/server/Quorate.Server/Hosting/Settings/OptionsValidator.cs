@@ -239,7 +239,8 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
 
     private void ValidateSecret()
     {
-        (SecurityFlags tls, SecretFlags secret, JoinFlags join) = (options.Security, options.Security.Secret, options.Join);
+        (SecurityFlags tls, ClusterSecretFlags secret, JoinFlags join) =
+            (options.Security, options.Security.Secret, options.Join);
         if (!secret.IsUsed)
         {
             // An empty value is probably a shell variable that was not set. Ignoring it would start the member without TLS and
@@ -267,7 +268,7 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
             $"--cluster-secret provides and requires all certificates; remove {string.Join(", ", conflicts)}");
         Require(secret.CertLifetime.Value >= TimeSpan.FromSeconds(3), "--cluster-secret-cert-lifetime must be at least 3s");
 
-        string[] plain = [.. ClusterSecretUrls.FlagsOf(options).Where(flag => flag.IsSet && flag.Value.Any(url => !url.IsTls))
+        string[] plain = [.. SelfIssuedTlsUrls.FlagsOf(options).Where(flag => flag.IsSet && flag.Value.Any(url => !url.IsTls))
             .Concat(((Flag[])[join.Endpoints, options.Clustering.InitialCluster])
                 .Where(flag => flag.IsSet && flag.Text.Contains("http://", StringComparison.OrdinalIgnoreCase)))
             .Select(flag => $"--{flag.Name}")];

@@ -32,10 +32,10 @@ internal static class ProgramVersion
     public static string Text(Version compatVersion) =>
         $"""
         etcd Version: {EtcdVersion.FullFor(compatVersion)}
-        Git SHA: {QuorateBuild.Current.CommitOrUnknown}
+        Git SHA: {QuorateBuildInfo.Current.CommitOrUnknown}
         Go Version: none ({RuntimeInformation.FrameworkDescription})
         Go OS/Arch: {System}/{Architecture}
-        Quorate Version: {QuorateBuild.Current.Version}
+        Quorate Version: {QuorateBuildInfo.Current.Version}
 
         """;
 }

@@ -16,18 +16,18 @@ internal static class StartupLogLine
         MemberFlags member = options.Member;
         ClusteringFlags clustering = options.Clustering;
         DiscoveryFlags discovery = options.Discovery;
-        CompactionRetention kept = ComponentOptions.Retention(options);
+        CompactionRetention kept = ComponentOptionsFactory.Retention(options);
 
         // Like etcd, log a number of revisions as that number of nanoseconds.
         TimeSpan retention = kept.Revisions > 0 ? new TimeSpan(kept.Revisions / TimeSpan.NanosecondsPerTick) : kept.Period;
         List<(string, object?)> fields =
         [
             ("etcd-version", EtcdVersion.FullFor(options.CompatVersion)),
-            ("git-sha", QuorateBuild.Current.CommitOrUnknown),
+            ("git-sha", QuorateBuildInfo.Current.CommitOrUnknown),
             ("go-version", RuntimeInformation.FrameworkDescription),
             ("go-os", ProgramVersion.System),
             ("go-arch", ProgramVersion.Architecture),
-            ("quorate-version", QuorateBuild.Current.Version),
+            ("quorate-version", QuorateBuildInfo.Current.Version),
             ("max-cpu-set", Environment.ProcessorCount),
             ("max-cpu-available", Environment.ProcessorCount),
             ("member-initialized", isInitialized),

@@ -238,7 +238,7 @@ public sealed class ErrorTableTests
     {
         await using TestServer server = await TestServer.StartAsync();
         using var canceled = new CancellationTokenSource();
-        using GatewayCall call = Calls.Context(canceled.Token);
+        using GatewayCallContext call = Calls.Context(canceled.Token);
         var service = new WatchService(new ServiceContext(server.Member, new ApiOptions()));
         Task watch = service.Watch(new IdleRequestStream(), null!, call);
         await canceled.CancelAsync();

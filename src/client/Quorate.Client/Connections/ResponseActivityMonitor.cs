@@ -1,0 +1,77 @@
+namespace Quorate.Client.Connections;
+
+/// <summary>
+/// Tells a call whenever bytes of its response arrive. gRPC shows only whole messages, so on a slow link a large one would look
+/// like silence.
+/// </summary>
+internal sealed class ResponseActivityMonitor(HttpMessageHandler inner) : DelegatingHandler(inner)
+{
+    private static readonly AsyncLocal<Action?> s_heard = new();
+
+    public static TCall Observe<TCall>(Func<TCall> open, Action heard)
+    {
+        s_heard.Value = heard;
+        try
+        {
+            return open();
+        }
+        finally
+        {
+            s_heard.Value = null;
+        }
+    }
+
+    protected override Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+    {
+        Task<HttpResponseMessage> sending = base.SendAsync(request, cancellationToken);
+        return s_heard.Value is { } heard ? ObserveAsync(sending, heard) : sending;
+    }
+
+    private static async Task<HttpResponseMessage> ObserveAsync(Task<HttpResponseMessage> sending, Action heard)
+    {
+        HttpResponseMessage response = await sending.ConfigureAwait(false);
+        HttpContent content = response.Content;
+        response.Content = new StreamContent(new Body(await content.ReadAsStreamAsync().ConfigureAwait(false), heard));
+        response.Content.Headers.ContentType = content.Headers.ContentType;
+        return response;
+    }
+
+    private sealed class Body(Stream body, Action heard) : Stream
+    {
+        public override bool CanRead => true;
+
+        public override bool CanSeek => false;
+
+        public override bool CanWrite => false;
+
+        public override long Length => body.Length;
+
+        public override long Position { get => body.Position; set => body.Position = value; }
+
+        /// <summary>
+        /// Reports activity. gRPC always has one read pending, so the start of a new read means that the previous one has
+        /// received data.
+        /// </summary>
+        public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
+        {
+            heard();
+            return body.ReadAsync(buffer, cancellationToken);
+        }
+
+        public override int Read(byte[] buffer, int offset, int count) => body.Read(buffer, offset, count);
+
+        public override void Flush() => body.Flush();
+
+        public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
+
+        public override void SetLength(long value) => throw new NotSupportedException();
+
+        public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+        protected override void Dispose(bool disposing)
+        {
+            body.Dispose();
+            base.Dispose(disposing);
+        }
+    }
+}

@@ -1,0 +1,18 @@
+using Quorate.Client.Connections;
+
+namespace Quorate.Client.Leasing;
+
+/// <summary>A connection with the leases that are renewed over it. The renewals end before the connection closes.</summary>
+internal sealed class ConnectionWithLeases : ClusterConnection
+{
+    public ConnectionWithLeases(EtcdClientOptions options)
+        : base(options) => Leases = new LeaseKeeper(this);
+
+    public LeaseKeeper Leases { get; }
+
+    public override async ValueTask DisposeAsync()
+    {
+        await Leases.DisposeAsync().ConfigureAwait(false);
+        await base.DisposeAsync().ConfigureAwait(false);
+    }
+}

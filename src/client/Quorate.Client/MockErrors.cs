@@ -1,8 +1,0 @@
-namespace Quorate.Client;
-
-/// <summary>Supports the instances that tests create with the protected constructors.</summary>
-internal static class MockErrors
-{
-    public static NotSupportedException NotOverridden(object mock) =>
-        new($"{mock.GetType().Name} was created for mocking and has no cluster: override or set up the member that was called");
-}

@@ -1,0 +1,80 @@
+using Google.Protobuf;
+
+namespace Quorate.Protocol.Wire;
+
+/// <summary>
+/// Parses a request from the log without copying its large values. The values of its puts may refer to the entry's bytes, which
+/// never change.
+/// </summary>
+/// <remarks>
+/// In protobuf, parsing a message gives the same result as merging its fields one after another. So this class only steps into
+/// the large fields that lead to the value of a put. The library parses all other bytes, including all that are malformed.
+/// </remarks>
+internal static class ZeroCopyRequestParser
+{
+    /// <summary>
+    /// The size in bytes from which a field is referenced instead of copied. Smaller fields are cheaper to copy.
+    /// </summary>
+    private const int LargeField = 4096;
+
+    private const int VarintType = 0;
+    private const int BytesType = 2;
+
+    /// <exception cref="InvalidProtocolBufferException">The data is malformed.</exception>
+    public static InternalRaftRequest Parse(ReadOnlyMemory<byte> data) => Merge(new InternalRaftRequest(), data);
+
+    private static T Merge<T>(T message, ReadOnlyMemory<byte> data)
+        where T : IMessage
+    {
+        ReadOnlySpan<byte> bytes = data.Span;
+        int merged = 0;
+        for (int start = 0, end = 0; bytes.Length - start > LargeField; start = end)
+        {
+            if (!Varint.TryRead(bytes, ref end, out ulong tag) || (tag & 7) is not (VarintType or BytesType)
+                || !Varint.TryRead(bytes, ref end, out ulong number)
+                || ((tag & 7) == BytesType && number > (ulong)(bytes.Length - end)))
+            {
+                break;
+            }
+
+            ReadOnlyMemory<byte> content = data.Slice(end, (tag & 7) == BytesType ? (int)number : 0);
+            end += content.Length;
+            if (content.Length >= LargeField)
+            {
+                message.MergeFrom(bytes[merged..start]);
+                merged = TryMergeField(message, tag >> 3, content) ? end : start;
+            }
+        }
+
+        message.MergeFrom(bytes[merged..]);
+        return message;
+    }
+
+    /// <summary>
+    /// Merges a large field without copying it, if it leads to the value of a put, either a plain one or one in a transaction's
+    /// success branch; otherwise returns false. Nested transactions are left to the protobuf library, which limits their depth.
+    /// </summary>
+    private static bool TryMergeField(IMessage message, ulong field, ReadOnlyMemory<byte> content)
+    {
+        switch (message, field)
+        {
+            case (InternalRaftRequest request, InternalRaftRequest.PutFieldNumber):
+                request.Put = Merge(request.Put ?? new PutRequest(), content);
+                return true;
+            case (InternalRaftRequest request, InternalRaftRequest.TxnFieldNumber):
+                request.Txn = Merge(request.Txn ?? new TxnRequest(), content);
+                return true;
+            case (TxnRequest txn, TxnRequest.SuccessFieldNumber):
+                txn.Success.Add(Merge(new RequestOp(), content));
+                return true;
+            case (RequestOp operation, RequestOp.RequestPutFieldNumber):
+                operation.RequestPut = Merge(operation.RequestPut ?? new PutRequest(), content);
+                return true;
+            case (PutRequest put, PutRequest.ValueFieldNumber):
+                put.Value = UnsafeByteOperations.UnsafeWrap(content);
+                return true;
+            default:
+                return false;
+        }
+    }
+}

@@ -1,0 +1,65 @@
+using Google.Protobuf;
+using Quorate.CommandLine;
+
+namespace Quorate.Tools.Undo;
+
+/// <summary>The commands that an undo or an import suggests. They repeat its flags, but no password or token.</summary>
+internal sealed class SuggestedCommands(PrefixCommandContext context)
+{
+    private static readonly FlagSet.Flag[] s_neverRepeated =
+    [
+        PlanRunner.Yes, PlanRunner.DryRun, ConnectionFlags.Password, ConnectionFlags.AuthJwtToken, CommonFlags.Format,
+        CommonFlags.Help,
+    ];
+
+    /// <summary>
+    /// Returns the command line that performs the writes that an undo or an import has just shown. It has the user's flags, and
+    /// --yes.
+    /// </summary>
+    /// <param name="replaced">
+    /// The given flags to leave out, because <paramref name="added"/> replaces them with flags that identify this very plan.
+    /// </param>
+    public string Repeat(string command, FlagSet.Flag[] replaced, string[] added) => Format(command,
+        [.. Given(ConnectionFlags.Define().Concat(context.Flags.All).Except(replaced)), .. added, "--yes"], context.Arguments);
+
+    /// <summary>
+    /// Returns an "undo" command line that puts a prefix back to a revision. Unless <c>until</c> is 0, it undoes only the changes
+    /// up to and including that revision.
+    /// </summary>
+    public string Reverse(ByteString prefix, long revision, long until) => Format("undo",
+    [
+        .. Given(ConnectionFlags.Define()), .. (string[])(prefix.IsEmpty ? ["--all-keys"] : []), $"--revision={revision}",
+        .. (string[])(until == 0 ? [] : [$"--until-revision={until}"]),
+    ], prefix.IsEmpty ? [] : [GoText.FromBytes(prefix.Span)]);
+
+    /// <summary>
+    /// Returns the flags that were on the command line. Values from the environment are left out, because etcdctl refuses most
+    /// flags while their variable is set.
+    /// </summary>
+    private IEnumerable<string> Given(IEnumerable<FlagSet.Flag> candidates)
+    {
+        FlagSet flags = context.Flags;
+        foreach (FlagSet.Flag flag in candidates.Where(flags.IsOnCommandLine)
+            .ExceptBy(s_neverRepeated.Select(flag => flag.Name), flag => flag.Name))
+        {
+            string value = flags.Text(flag.Name);
+            value = flag == ConnectionFlags.User && !flags.IsOnCommandLine(ConnectionFlags.Password) ? value.Split(':')[0]
+                : value;
+            yield return flag.Kind == FlagSet.Kind.Boolean && value == "true" ? $"--{flag.Name}" : $"--{flag.Name}={value}";
+        }
+    }
+
+    /// <summary>
+    /// Returns assignments for the variables that chose the cluster. The user may have set them for this command only, and
+    /// without them the suggested command would go to another cluster. Commands for etcdutl get none, because scripts recognize
+    /// those lines by the word "etcdutl" at their start.
+    /// </summary>
+    private IEnumerable<string> Variables() => context.Program == "etcdutl" ? [] : ConnectionFlags.Define()
+        .Where(flag => flag.Name is "endpoints" or "profile" or "discovery-srv" && context.Flags.IsSet(flag)
+            && !context.Flags.IsOnCommandLine(flag))
+        .Select(flag => $"{ConnectionFlags.Variable(flag.Name)}={ShellCommandText.Format(context.Flags.Text(flag.Name))} ");
+
+    private string Format(string command, string[] flags, IReadOnlyList<string> arguments) =>
+        $"  {string.Concat(Variables())}" + ShellCommandText.Format(
+            [context.Program, command, .. flags, .. (string[])(arguments is [['-', _, ..]] ? ["--"] : []), .. arguments]);
+}

@@ -1,0 +1,149 @@
+using System.Security.Cryptography.X509Certificates;
+using Quorate.Client;
+using Quorate.CommandLine;
+using Quorate.Etcdctl.Output;
+using Quorate.Protocol.Verdicts;
+using Quorate.Tools;
+using Quorate.Transport.Issuing;
+using Quorate.Transport.Tls;
+
+namespace Quorate.Etcdctl.Commands;
+
+/// <summary>The commands "cluster secret", which create and change the file with a cluster's CAs.</summary>
+internal static class ClusterSecretCommands
+{
+    private static readonly Flag<string> s_trustPeerCa = Flag.Text("trust-peer-ca", "",
+        "File with the peer CAs of a running cluster, which stay trusted until they are retired");
+    private static readonly Flag<string> s_trustClientCa = Flag.Text("trust-client-ca", "",
+        "File with the CAs of a running cluster's client and server certificates, which stay trusted likewise");
+    private static readonly Flag<bool> s_force = Flag.Boolean("force", "Do not ask the cluster");
+    private static readonly Flag<string> s_ca = Flag.Choice("ca", "", ["peer", "client"],
+        "Print only the trusted CAs of a port as PEM: peer or client");
+    public static readonly Flag<TimeSpan> Lifetime = Flag.LongDuration("lifetime", "87600h", "Lifetime of the new CAs")
+        .Where(lifetime => lifetime.TotalSeconds >= 1, "must be at least 1s");
+
+    public static readonly IReadOnlyList<CtlCommand> All =
+    [
+        new("cluster secret new", "<file> [options]",
+            "Creates a cluster secret: a file with the CAs from which members issue their own certificates",
+            "etcdctl cluster secret new cluster.secret", flags => flags
+                .Add(s_trustPeerCa, s_trustClientCa, Lifetime, CommonFlags.SimpleOrJson),
+            context => Task.FromResult(Create(context))),
+        new("cluster secret rotate", "<file> [options]",
+            "Replaces the CAs in a cluster secret. The previous CAs stay trusted, so members may get the file in any order",
+            "etcdctl cluster secret rotate cluster.secret", flags => flags.Add(Lifetime, CommonFlags.SimpleOrJson),
+            context => Task.FromResult(Rotate(context))),
+        new("cluster secret retire", "<file> [options]",
+            "Removes the previous CAs from a cluster secret, after checking that the cluster no longer uses them",
+            "etcdctl --endpoints=10.0.0.1 cluster secret retire cluster.secret",
+            flags => flags.Add(s_force, CommonFlags.SimpleOrJson), RetireAsync),
+        new("cluster secret show", "<file> [options]", "Prints the generation and the CAs of a cluster secret, but not its keys",
+            "etcdctl cluster secret show cluster.secret --ca=client > ca.crt",
+            flags => flags.Add(s_ca, CommonFlags.SimpleOrJson),
+            context => Task.FromResult(Show(context))),
+    ];
+
+    private static int Create(CtlContext context)
+    {
+        string path = ReadPath(context);
+        var secret = ClusterSecret.Create(DateTimeOffset.UtcNow, context.Flags.Get(Lifetime), ReadCas(s_trustPeerCa),
+            ReadCas(s_trustClientCa));
+        PrivateFile.Create(path, secret.Export());
+        return Print(context, secret, $"Created {path}. Copy it to each member, and start them with --cluster-secret.");
+
+        X509Certificate2Collection ReadCas(Flag<string> flag) =>
+            context.Flags.Get(flag) is { Length: > 0 } file ? PemFile.Certificates(file, PemFile.Read(file)) : [];
+    }
+
+    private static int Rotate(CtlContext context)
+    {
+        string path = ReadPath(context);
+        ClusterSecret secret = ClusterSecret.Open(path).Read();
+        if (secret.TrustsPrevious)
+        {
+            throw new CommandException(ExitCodes.Error, $"{path} still trusts previous CAs. Finish that rotation first: copy the "
+                + "file to all members, and then run `etcdctl cluster secret retire`");
+        }
+
+        secret = secret.Rotate(DateTimeOffset.UtcNow, context.Flags.Get(Lifetime));
+        PrivateFile.Replace(path, secret.Export());
+        return Print(context, secret, $"Rotated {path} to generation {secret.Generation}. Copy it to each member, and issue new "
+            + "credentials. `etcdctl member status` shows what is left to do.");
+    }
+
+    private static async Task<int> RetireAsync(CtlContext context)
+    {
+        string path = ReadPath(context);
+        ClusterSecret secret = ClusterSecret.Open(path).Read();
+        if (secret.TrustsPrevious)
+        {
+            if (!context.Flags.Get(s_force)
+                && await FindObstacleAsync(context, path, secret).ConfigureAwait(false) is { } why)
+            {
+                throw new CommandException(ExitCodes.Error, $"{path} was not changed. {why} --force retires the CAs anyway.");
+            }
+
+            PrivateFile.Replace(path, secret.Retire().Export());
+        }
+
+        return Print(context, secret.Retire(), $"{path} trusts only generation {secret.Generation}. Copy it to each member.");
+    }
+
+    private static async Task<string?> FindObstacleAsync(CtlContext context, string path, ClusterSecret secret)
+    {
+        context.Flags.Set(ConnectionFlags.SecretFile.Name, path);
+        await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
+        IReadOnlyList<MemberObservation> members = (await client.GetVerdictAsync().ConfigureAwait(false)).Members;
+        if (members.All(member => member.Secret?.Fingerprint != secret.Fingerprint))
+        {
+            return "No member has this secret yet: copy it to all of them first.";
+        }
+
+        return SecretRotationCheck.Find(members) is { Command: null } unfinished ? unfinished.ToString() : null;
+    }
+
+    private static int Show(CtlContext context)
+    {
+        ClusterSecret secret = ClusterSecret.Open(ReadPath(context)).Read();
+        if (!context.Flags.IsSet(s_ca))
+        {
+            return Print(context, secret, string.Join('\n', ListCas(secret).Select(each =>
+                $"{each.Use}: {GoText.Quote(each.Ca.Subject)} {CertificateExpiry.Of(each.Ca).Describe(DateTimeOffset.UtcNow)}")
+                .Prepend($"generation {secret.Generation}, fingerprint {secret.Fingerprint}")));
+        }
+
+        CertificateAuthority authority = context.Flags.Get(s_ca) == "peer" ? secret.Peers : secret.Clients;
+        context.Printer.Line(CertificateWithKey.ToPem(authority.Anchors.Certificates).TrimEnd());
+        return ExitCodes.Success;
+    }
+
+    private static (string Use, X509Certificate2 Ca)[] ListCas(ClusterSecret secret) =>
+    [
+        ("peer", secret.Peers.Certificate), ("client", secret.Clients.Certificate),
+        .. secret.Peers.Previous.Select(each => ("previous peer", each)),
+        .. secret.Clients.Previous.Select(each => ("previous client", each)),
+    ];
+
+    private static string ReadPath(CtlContext context) => context.Arguments switch
+    {
+        [{ Length: > 0 } path and not "-"] => path,
+        [] when context.Flags.Get(ConnectionFlags.SecretFile) is { Length: > 0 } path => path,
+        _ => throw CommandException.BadArguments($"{context.Command.Path} takes the path of one file"),
+    };
+
+    private static int Print(CtlContext context, ClusterSecret secret, string text)
+    {
+        context.Printer.Print(null, () => context.Printer.Line(text), json => json.Object(() =>
+        {
+            json.Name("generation").Raw($"{secret.Generation}");
+            json.Name("fingerprint").Text(secret.Fingerprint);
+            json.Name("cas").Array(ListCas(secret), each => json.Object(() =>
+            {
+                json.Name("use").Text(each.Use);
+                json.Name("subject").Text(each.Ca.Subject);
+                json.Name("expires").Text($"{CertificateExpiry.Of(each.Ca).End:s}Z");
+            }));
+        }));
+        return ExitCodes.Success;
+    }
+}

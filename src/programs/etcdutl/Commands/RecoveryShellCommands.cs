@@ -1,0 +1,168 @@
+using System.Net;
+using Quorate.Backup.Recovery;
+using Quorate.CommandLine;
+using Quorate.Server.Hosting;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Etcdutl.Commands;
+
+/// <summary>
+/// Composes the shell commands that turn the surviving data directories into a complete cluster again. They can be run in their
+/// order without pauses, because each change of the membership waits until the cluster is ready for it. Unless the cluster has a
+/// learner already, a new voter joins as a learner, and is promoted when it has caught up.
+/// </summary>
+/// <param name="output">
+/// The data directory for the first member of a new cluster. The directories of further members are named after it.
+/// </param>
+internal sealed class RecoveryShellCommands(SurvivingMembers survivors, PeerUrlChanges addresses, string output)
+{
+    private const string EndpointsVariable = "ETCDCTL_ENDPOINTS";
+    private const string Wait = "--wait=1h";
+
+    private const string Hosts = "Run each `etcd` on the host of its member, with its other flags as before, such as "
+        + "certificates and listen URLs. Only a member that keeps its data directory may keep its --wal-dir: leave it out for "
+        + "the others.\nA service such as that of the Debian package reads its configuration file instead of these flags: "
+        + "for it, follow docs/operations/runbooks/lost-quorum.md.";
+
+    /// <summary>
+    /// Returns the path if nothing exists there on this host, and otherwise the first free one of "PATH-2", "PATH-3" and so on.
+    /// </summary>
+    public static string Unused(string path) =>
+        Enumerable.Range(2, 1000).Select(number => $"{path}-{number}").Prepend(path).First(each => !Path.Exists(each));
+
+    /// <summary>The steps for members that have a quorum: start them, and replace the others.</summary>
+    /// <param name="logOf">Returns the separate WAL directory of a member; null if it has none.</param>
+    public List<string> Restart(Func<DirectoryReport, string?> logOf)
+    {
+        List<string> lines = ["", $"{Hosts} Next:"];
+        foreach (DirectoryReport report in survivors.Whole)
+        {
+            lines.Add(survivors.AllMembers.Any(member => member.Id == report.MemberId)
+                ? Start(report.LastKnown, report.Path, logOf(report) is { } log ? ["--wal-dir", log] : [])
+                : $"  # never start {report.Path} again: its member was removed. Add it again, with an empty directory");
+        }
+
+        if (survivors.IsChanging)
+        {
+            lines.Add("Their leader decides about the change. Then see `etcdctl member list`, and replace the lost members.");
+            return lines;
+        }
+
+        ILookup<bool, ClusterMember> members = survivors.Candidate.Cluster.Sorted.ToLookup(each => survivors.IsPresent(each.Id));
+        if (members[false].Any())
+        {
+            lines.Add("If the other members will not come back, replace them:");
+            lines.AddRange(UnsetEndpoints());
+            lines.AddRange(members[false].Select(lost => Etcdctl(members[true], "remove", lost.HexId)));
+            lines.AddRange(Add([.. members[true]], members[false]));
+        }
+
+        return lines;
+    }
+
+    /// <summary>The steps after a new cluster of one member was made: start it, and add the others.</summary>
+    public List<string> Grow(bool hadSeparateLog)
+    {
+        ClusterMember first = addresses.Move(survivors.Best.LastKnown) with { IsLearner = false };
+        List<string> lines = ["", $"{output} is a cluster of one member now; the originals are unchanged."];
+        if (hadSeparateLog)
+        {
+            lines.Add($"Start it without --wal-dir: the new log is in {output}/member/wal.");
+        }
+
+        lines.Add("Members with --join need none of the commands below: start this one with that directory, and the others with "
+            + "empty ones.");
+        lines.AddRange([$"{Hosts} Next:", Start(first, output, []), .. UnsetEndpoints()]);
+        lines.AddRange(Add([first], survivors.Best.Cluster.Sorted.Where(member => member.Id != first.Id).Select(addresses.Move)));
+        lines.Add("Never start a member on its old directory again: it belongs to the old cluster.");
+        if (survivors.MayHaveLost)
+        {
+            lines.Add("Clients that cache what they have read, such as Kubernetes' API servers, must be restarted: revisions "
+                + "may be reused.");
+        }
+
+        return lines;
+    }
+
+    /// <summary>
+    /// Returns a command that unsets ETCDCTL_ENDPOINTS, if it is set. The steps use --endpoints, which etcdctl refuses while that
+    /// variable is set.
+    /// </summary>
+    private static string[] UnsetEndpoints() =>
+        Environment.GetEnvironmentVariable(EndpointsVariable) is null ? [] : [$"  unset {EndpointsVariable}"];
+
+    private static string Etcdctl(IEnumerable<ClusterMember> running, params string[] words)
+    {
+        string endpoints = string.Join(',', running.Where(member => !member.IsLearner).SelectMany(member => member.ClientUrls));
+        string[] target = endpoints.Length > 0 ? [$"--endpoints={endpoints}"] : [];
+        return "  " + ShellCommandText.Format(["etcdctl", "member", .. words, Wait, .. target]);
+    }
+
+    /// <summary>
+    /// Derives a member's listen URLs from its advertised ones. It can listen only on IP addresses, so "localhost" becomes
+    /// 127.0.0.1, and any other host name becomes all addresses of the host.
+    /// </summary>
+    private static string ListenUrls(IReadOnlyList<string> advertised)
+    {
+        EtcdUrl[] urls = [.. advertised.Select(EtcdUrl.Parse).Select(url => url.Host == "localhost" && !url.IsUnix
+            ? url with { Host = "127.0.0.1" } : url)];
+        int[] named = [.. urls.Where(url => !url.IsUnix && !IPAddress.TryParse(url.Host, out _)).Select(url => url.Port)];
+        return string.Join(',', urls.Select(url => url switch
+        {
+            { IsUnix: true } => url.Text,
+            _ when named.Contains(url.Port) => $"{url.Scheme}://0.0.0.0:{url.Port}",
+            _ => $"{url.Scheme}://{url.Address}",
+        }).Distinct());
+    }
+
+    /// <summary>
+    /// Returns the commands that add and start the members one by one. Members that were learners stay learners and come last,
+    /// because a cluster allows only one learner by default, and the voters first join as learners too.
+    /// </summary>
+    private IEnumerable<string> Add(List<ClusterMember> running, IEnumerable<ClusterMember> members)
+    {
+        ClusterMember[] first = [.. running];
+        bool allowsLearner = !running.Any(member => member.IsLearner);
+        foreach (ClusterMember member in members.OrderBy(member => member.IsLearner)
+            .ThenBy(member => member.Name, StringComparer.Ordinal))
+        {
+            string name = survivors.NameOf(member.Id), urls = string.Join(',', member.PeerUrls);
+            if (!member.IsStarted)
+            {
+                yield return $"  # member {member.HexId} at {urls} never started, and is not added again";
+                continue;
+            }
+
+            running.Add(member);
+            string cluster = string.Join(',', running.SelectMany(each =>
+                each.PeerUrls.Select(url => $"{survivors.NameOf(each.Id)}={url}")));
+            string[] role = allowsLearner || member.IsLearner ? ["--learner"] : [];
+            yield return Etcdctl(first, ["add", name, $"--peer-urls={urls}", .. role]);
+            yield return Start(member, Unused($"{output.TrimEnd('/')}-{name}"),
+                ["--initial-cluster", cluster, "--initial-cluster-state", "existing"]);
+            if (allowsLearner && !member.IsLearner)
+            {
+                yield return Etcdctl(first, "promote", $"--name={name}");
+            }
+        }
+    }
+
+    private string Start(ClusterMember member, string directory, string[] more)
+    {
+        List<string> words = ["etcd", "--name", survivors.NameOf(member.Id), "--data-dir", directory, .. more];
+        if (member.ClientUrls.Count > 0)
+        {
+            words.AddRange(["--listen-client-urls", ListenUrls(member.ClientUrls)]);
+            words.AddRange(["--advertise-client-urls", string.Join(',', member.ClientUrls)]);
+        }
+
+        if (member.PeerUrls.Count > 0)
+        {
+            words.AddRange(["--listen-peer-urls", ListenUrls(member.PeerUrls)]);
+            words.AddRange(["--initial-advertise-peer-urls", string.Join(',', member.PeerUrls)]);
+        }
+
+        return "  " + ShellCommandText.Format(words);
+    }
+}

@@ -1,0 +1,209 @@
+using System.Net;
+using System.Security.Cryptography.X509Certificates;
+using Quorate.Transport.Issuing;
+using Quorate.Transport.Tls;
+
+namespace Quorate.Http.Tls;
+
+/// <summary>
+/// Records the certificates with which callers are connected to one port of a member that has a cluster secret. TLS checks a
+/// certificate only in the handshake, and connections can last for months. This record shows who still depends on a CA, and
+/// allows those connections to be closed when the CA is retired.
+/// </summary>
+/// <param name="memory">How long a caller is remembered after its last connection from an address has closed.</param>
+internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider time)
+{
+    private const int MaxRemembered = 1024;
+
+    /// <summary>
+    /// The longest time for which a caller with an expiring certificate is remembered after it has disconnected. It is more than
+    /// a day, so that a daily job stays listed between its runs.
+    /// </summary>
+    private static readonly TimeSpan s_expiryMemory = TimeSpan.FromHours(25);
+
+    private readonly Lock _lock = new();
+    private readonly HashSet<Entry> _open = [];
+    private readonly Dictionary<string, (Caller Caller, long Timestamp)> _closed = [];
+    private readonly Dictionary<string, (Caller Caller, long Timestamp)> _expiring = [];
+
+    /// <summary>Registers a connection until the result is disposed.</summary>
+    /// <param name="chain">The encoded certificates that were accepted.</param>
+    /// <param name="close">Closes the connection. It is called once if those certificates are no longer trusted.</param>
+    public IDisposable Add(Caller caller, IReadOnlyList<byte[]> chain, Action close)
+    {
+        var entry = new Entry(this, caller, chain, close);
+        lock (_lock)
+        {
+            _open.Add(entry);
+            if (caller.IsListed)
+            {
+                _closed.Remove($"{caller}");
+                _expiring.Remove($"{caller}");
+            }
+        }
+
+        return entry;
+    }
+
+    /// <summary>
+    /// Registers a connection that this member has opened to a peer that does not hold the cluster secret. If such connections
+    /// were not closed too, they would keep that peer in the cluster after its CA was retired. For a peer that holds the secret,
+    /// it registers nothing and returns null.
+    /// </summary>
+    public IDisposable? AddDialed(IReadOnlyList<X509Certificate2> sent, Stream connection) => Identity.IsOfHolder(sent[0]) ? null
+        : Add(Caller.Of(sent[0], null) with { IsDialed = true }, [.. sent.Select(each => each.RawData)], connection.Dispose);
+
+    /// <summary>
+    /// Returns the connected and the recently disconnected callers whose certificates an operator has to renew. That excludes
+    /// holders of the cluster secret, which issue their own, and connections that this member has opened.
+    /// </summary>
+    public IReadOnlyList<Caller> List()
+    {
+        lock (_lock)
+        {
+            foreach ((string key, _) in _closed.Where(each => time.GetElapsedTime(each.Value.Timestamp) > memory))
+            {
+                _closed.Remove(key);
+            }
+
+            return [.. _open.Select(each => each.Caller).Concat(_closed.Values.Select(each => each.Caller))
+                .Where(each => each.IsListed)];
+        }
+    }
+
+    /// <summary>
+    /// Remembers a refused caller, so that it can be listed as expired. This is done only if its certificate has expired and
+    /// would have been accepted at its last valid moment, because an untrusted certificate can claim any name.
+    /// </summary>
+    public void AddRefused(IReadOnlyList<X509Certificate2> sent, EndPoint? source, TrustAnchors anchors)
+    {
+        DateTime end = sent[0].NotAfter.ToUniversalTime();
+        if (end < time.GetUtcNow().UtcDateTime && anchors.GetError(sent, CertificateTrust.ClientUsage, end) is null)
+        {
+            lock (_lock)
+            {
+                RememberIfExpiring(Caller.Of(sent[0], source));
+            }
+        }
+    }
+
+    /// <summary>
+    /// Returns the callers whose certificates expire soon or have expired: those that are connected, and those that were
+    /// connected or refused recently, at most 25 hours ago. It leaves out the same kinds of callers as <c>List</c>.
+    /// </summary>
+    public IReadOnlyList<Caller> ListExpiring()
+    {
+        lock (_lock)
+        {
+            // Forget a caller if the same owner is now connected from the same address with a renewed certificate. Add cannot do
+            // that alone, because the new connection may have been opened before the old one closed.
+            ILookup<bool, Caller> byIsExpiring = _open.Select(each => each.Caller).ToLookup(IsExpiring);
+            HashSet<(string, IPAddress?)> renewed = _expiring.Count == 0 ? []
+                : [.. byIsExpiring[false].Where(each => each.IsListed).Select(each => (each.Owner, each.Address))];
+            foreach ((string key, (Caller caller, long timestamp)) in _expiring)
+            {
+                // A caller with a short-lived certificate is remembered only as long as that certificate's warning period lasts,
+                // or as long as any disconnected caller ("memory") if that is longer. A certificate that is valid for an hour is
+                // not worth a day of warnings.
+                TimeSpan age = time.GetElapsedTime(timestamp);
+                if (age > s_expiryMemory || (age > memory && age > caller.Expiry.End - caller.Expiry.Warning)
+                    || renewed.Contains((caller.Owner, caller.Address)))
+                {
+                    _expiring.Remove(key);
+                }
+            }
+
+            return [.. byIsExpiring[true], .. _expiring.Values.Select(each => each.Caller)];
+        }
+    }
+
+    /// <summary>
+    /// Closes the connections whose certificates these CAs would not have accepted. Each certificate is checked as of the time of
+    /// its handshake, so a connection is not closed merely because its certificate has expired since.
+    /// </summary>
+    /// <returns>The callers of the closed connections.</returns>
+    public IReadOnlyList<Caller> CloseUntrusted(TrustAnchors anchors)
+    {
+        Entry[] entries;
+        lock (_lock)
+        {
+            entries = [.. _open];
+        }
+
+        Entry[] untrusted = Array.FindAll(entries, each => !each.IsTrustedBy(anchors));
+        lock (_lock)
+        {
+            _open.ExceptWith(untrusted);
+        }
+
+        Array.ForEach(untrusted, each => each.Close());
+        return [.. untrusted.Select(each => each.Caller)];
+    }
+
+    private bool IsExpiring(Caller caller) => caller.IsListed && time.GetUtcNow() > caller.Expiry.Warning;
+
+    private void RememberIfExpiring(Caller caller)
+    {
+        if (IsExpiring(caller) && _expiring.Count < MaxRemembered)
+        {
+            _expiring[$"{caller}"] = (caller, time.GetTimestamp());
+        }
+    }
+
+    private void Remove(Entry entry)
+    {
+        Caller caller = entry.Caller;
+        lock (_lock)
+        {
+            RememberIfExpiring(caller);
+            if (_open.Remove(entry) && caller.IsListed && _closed.Count < MaxRemembered)
+            {
+                _closed[$"{caller}"] = (caller, time.GetTimestamp());
+            }
+        }
+    }
+
+    /// <param name="Issuer">The subject of the CA.</param>
+    /// <param name="Accepted">
+    /// The time of the handshake, in UTC. When the trusted CAs change, the certificate is verified again as of this time.
+    /// </param>
+    public sealed record Caller(string Owner, IPAddress? Address, string Issuer, CertificateExpiry Expiry, bool HoldsSecret,
+        DateTime Accepted)
+    {
+        public bool IsDialed { get; init; }
+
+        public bool IsListed => !HoldsSecret && !IsDialed;
+
+        public static Caller Of(X509Certificate2 certificate, EndPoint? source) =>
+            new(Identity.OwnerOf(certificate), (source as IPEndPoint)?.Address, certificate.Issuer,
+                CertificateExpiry.Of(certificate, backdating: CertificateAuthority.ClockTolerance),
+                Identity.IsOfHolder(certificate), DateTime.UtcNow);
+
+        public override string ToString() => Address is null ? Owner : $"{Owner} at {Address}";
+    }
+
+    private sealed class Entry(CallerCertificateRegistry registry, Caller caller, IReadOnlyList<byte[]> chain, Action close)
+        : IDisposable
+    {
+        private TrustAnchors? _trusting;
+
+        public Caller Caller => caller;
+
+        public bool IsTrustedBy(TrustAnchors anchors)
+        {
+            if (_trusting != anchors)
+            {
+                X509Certificate2[] sent = [.. chain.Select(X509CertificateLoader.LoadCertificate)];
+                string usage = caller.IsDialed ? CertificateTrust.ServerUsage : CertificateTrust.ClientUsage;
+                _trusting = anchors.GetError(sent, usage, caller.Accepted) is null ? anchors : null;
+                Array.ForEach(sent, each => each.Dispose());
+            }
+
+            return _trusting is not null;
+        }
+
+        public void Close() => close();
+
+        public void Dispose() => registry.Remove(this);
+    }
+}

@@ -1,0 +1,232 @@
+using Grpc.Core;
+using Quorate.Diagnostics.Supervision;
+using Quorate.Mvcc.Backing;
+using Quorate.Mvcc.Indexing;
+using Quorate.Storage.Bolt;
+
+namespace Quorate.Mvcc.Reading;
+
+/// <summary>
+/// Limits the disk space and memory that long reads keep in use by holding an old state of the store. The same rule applies to
+/// responses, watchers, hashes and snapshots. Four times a second, each <c>LongReadHold</c> moves to the newest state if it can.
+/// The others may stay for any time, as long as the pages and the memory that only they keep are within the limits. Beyond the
+/// limits, holds are ended: abandoned ones first, then those of clients before those of peers, and among these the stalled and
+/// the oldest first. It is thread-safe.
+/// </summary>
+internal sealed class LongReadLimiter(Func<StoreStateView> beginRead)
+{
+    /// <summary>
+    /// A hold that has made no progress for this long counts as abandoned. If it keeps an old state, it is ended as soon as all
+    /// old states together exceed 1/32 of <see cref="PageLimit"/> or <see cref="MemoryLimit"/>.
+    /// </summary>
+    public static readonly TimeSpan AbandonedAfter = TimeSpan.FromSeconds(30);
+
+    public static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>
+    /// A hold that has made no progress for this long counts as stalled. If it keeps an old state, it is ended as soon as all old
+    /// states together exceed half of <see cref="PageLimit"/> or <see cref="MemoryLimit"/>.
+    /// </summary>
+    private static readonly TimeSpan s_stalledAfter = TimeSpan.FromSeconds(2);
+
+    private readonly Lock _gate = new();
+    private readonly HashSet<LongReadHold> _holds = [];
+    private bool _isChecking;
+
+    /// <summary>Raised when a hold was ended because it kept too much memory or disk space, with the reason.</summary>
+    public event Action<LongReadHold, string>? Ended;
+
+    public TimeProvider Time { get; set; } = TimeProvider.System;
+
+    public Supervisor Supervisor { get; set; } = Supervisor.Default;
+
+    /// <summary>Returns how many bytes of the database old states may keep.</summary>
+    public Func<long> PageLimit { get; set; } = () => long.MaxValue;
+
+    /// <summary>Returns how many bytes of memory old states may keep.</summary>
+    public Func<long> MemoryLimit { get; set; } = () => long.MaxValue;
+
+    /// <summary>The highest <see cref="LongReadHold.Age"/> at the last check.</summary>
+    public TimeSpan Oldest { get; private set; }
+
+    /// <summary>The bytes of memory that old states kept after the last check.</summary>
+    public long MemorySize { get; private set; }
+
+    /// <summary>
+    /// The state from just before a compaction, for the previous values of events; null if none was ever kept. It stays here
+    /// after its hold has ended, and not every compaction replaces it. Only the applier sets it.
+    /// </summary>
+    public StateBeforeCompaction? BeforeCompaction { get; private set; }
+
+    /// <summary>Replaces <see cref="BeforeCompaction"/> with the newest state.</summary>
+    public void KeepBeforeCompaction(Func<bool> isDispatched)
+    {
+        BeforeCompaction?.Dispose();
+        BeforeCompaction = new StateBeforeCompaction(beginRead(), isDispatched) { Holder = "previous values of events" };
+        BeforeCompaction.Register(this);
+    }
+
+    /// <summary>Wraps a read transaction in a hold that is subject to the limits. The hold disposes the transaction.</summary>
+    public ReadTransactionHold Hold(BoltReadTransaction transaction, string holder, bool isForPeer = false)
+    {
+        var hold = new ReadTransactionHold(transaction) { Holder = holder, IsForPeer = isForPeer };
+        hold.Register(this);
+        return hold;
+    }
+
+    public void Add(LongReadHold hold)
+    {
+        lock (_gate)
+        {
+            _holds.Add(hold);
+            if (_isChecking)
+            {
+                return;
+            }
+
+            _isChecking = true;
+        }
+
+        ScheduleCheck();
+    }
+
+    public void Remove(LongReadHold hold)
+    {
+        lock (_gate)
+        {
+            _holds.Remove(hold);
+        }
+    }
+
+    /// <summary>
+    /// Returns the memory that old views of the index keep, as a share of the memory limit. If it exceeds 1, the next check
+    /// renews or ends holds.
+    /// </summary>
+    public double ShareOfIndex(KeyIndexView newest) => Holds() is not [_, ..] holds ? 0
+        : (double)IndexGarbageTotals.KeptBy(holds.Select(hold => hold.Memory?.Index).OfType<KeyIndexView>(),
+            newest) / MemoryLimit();
+
+    /// <summary>Ends all holds of the key index, because the index of a snapshot needs its memory.</summary>
+    public void EndReadsOfIndex()
+    {
+        const string Reason = "a received snapshot needs the memory of the old keys";
+        foreach (LongReadHold hold in Holds())
+        {
+            if (hold.Memory?.Index is not null && hold.Fail(ErrorOf(hold, $"etcdserver: {Reason}")))
+            {
+                Ended?.Invoke(hold, Reason);
+            }
+        }
+    }
+
+    private LongReadHold[] Holds()
+    {
+        lock (_gate)
+        {
+            return [.. _holds];
+        }
+    }
+
+    /// <summary>Returns the bytes on the disk that only these holds keep. A file that was replaced counts as a whole.</summary>
+    private static long PagesOf(List<LongReadHold> holds, StoreStateView newest) =>
+        holds.Select(hold => hold.Pages?.Database).OfType<BoltDatabase>().Distinct()
+            .Sum(database => database == newest.Rows.Committed.Database ? database.HeldSize : database.Size);
+
+    /// <summary>Estimates the memory that only these holds keep: committed batches, and parts of the key index.</summary>
+    private static long MemoryOf(List<LongReadHold> holds, StoreStateView newest)
+    {
+        (KeyIndexView? Index, BackendView View)[] kept =
+            [.. holds.Select(hold => hold.Memory).OfType<(KeyIndexView?, BackendView)>()];
+        return IndexGarbageTotals.KeptBy(kept.Select(each => each.Index).OfType<KeyIndexView>(), newest.Root)
+            + kept.SelectMany(each => (Batch?[])[each.View.Committing, each.View.Current])
+                .Except([newest.Rows.Committing, newest.Rows.Current]).Sum(batch => batch?.MemorySize ?? 0);
+    }
+
+    private void ScheduleCheck() => Supervisor.Require("old-states", Task.Delay(Interval, Time).ContinueWith(_ => Check(),
+        CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default));
+
+    private void Check()
+    {
+        List<LongReadHold> holds;
+        lock (_gate)
+        {
+            // Copy the list before beginRead returns the newest state below. A hold that is added later may have a still newer
+            // state, and Renew must not move it back.
+            holds = [.. _holds];
+            _isChecking = holds.Count > 0;
+        }
+
+        if (holds.Count == 0)
+        {
+            (Oldest, MemorySize) = (TimeSpan.Zero, 0);
+            return;
+        }
+
+        StoreStateView newest = default;
+        try
+        {
+            newest = beginRead();
+            foreach (LongReadHold hold in holds)
+            {
+                hold.Age = hold.Renew(newest) ? TimeSpan.Zero : hold.Age + Interval;
+                hold.Idle += Interval;
+            }
+
+            Oldest = holds.Max(hold => hold.Age);
+            List<LongReadHold> old = holds.FindAll(hold => hold.Age > TimeSpan.Zero);
+            Enforce(old.FindAll(hold => hold.Memory is not null), left => MemoryOf(left, newest), MemoryLimit, "memory");
+            Enforce(old.FindAll(hold => hold.HasOldPages(newest)), left => PagesOf(left, newest), PageLimit, "the database");
+            MemorySize = MemoryOf(old, newest);
+        }
+        catch (Exception error) when (error is EtcdException or Storage.StorageException)
+        {
+            // The member has stopped, or its database is damaged. No reader can continue, so end all holds.
+            holds.ForEach(hold => hold.Fail(hold.IsForPeer ? new IOException(error.Message, error) : error));
+        }
+        catch (Exception error)
+        {
+            Supervisor.Report("old-states", error);
+        }
+        finally
+        {
+            newest.Rows?.Release();
+            ScheduleCheck();
+        }
+    }
+
+    private void Enforce(List<LongReadHold> old, Func<List<LongReadHold>, long> costOf, Func<long> limitOf, string resource)
+    {
+        long whole = old.Count > 0 ? limitOf() : 0, cost = costOf(old);
+
+        // Holds of the same state and the same rank end together, because a state is freed only when its last hold ends.
+        foreach (var group in old
+            .GroupBy(hold => (hold.IsAbandoned, hold.IsForPeer, IsStalled: hold.Idle > s_stalledAfter,
+                hold.Age, State: hold.Pages?.TransactionId))
+            .OrderBy(each => (!each.Key.IsAbandoned, each.Key.IsForPeer, !each.Key.IsStalled, -each.Key.Age, each.Key.State)))
+        {
+            long limit = whole / (group.Key.IsStalled ? 2 : 1) / (group.Key.IsAbandoned ? 16 : 1);
+            if (cost <= limit)
+            {
+                continue;
+            }
+
+            string reason = $"the receiver is too slow: old states keep {cost} bytes of {resource}, and the limit is {limit}";
+            foreach (LongReadHold hold in group)
+            {
+                if (hold.Fail(ErrorOf(hold, hold.IsForPeer ? reason : $"etcdserver: {reason}")))
+                {
+                    Ended?.Invoke(hold, reason);
+                }
+            }
+
+            cost = costOf(old);
+        }
+    }
+
+    /// <summary>
+    /// Returns the error with which a hold is ended. For a client its code is UNAVAILABLE, after which clients retry a read,
+    /// resume a watch, and treat the outcome of a write as unknown.
+    /// </summary>
+    private static Exception ErrorOf(LongReadHold hold, string message) =>
+        hold.IsForPeer ? new IOException(message) : new EtcdException(StatusCode.Unavailable, message);
+}

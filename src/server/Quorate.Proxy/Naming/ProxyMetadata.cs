@@ -1,6 +1,0 @@
-using System.Text.Json.Serialization;
-
-namespace Quorate.Proxy.Naming;
-
-/// <summary>The metadata of a registration: the name of the proxy.</summary>
-internal sealed record ProxyMetadata([property: JsonPropertyName("name")] string Name);

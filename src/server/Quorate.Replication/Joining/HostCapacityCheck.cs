@@ -1,0 +1,60 @@
+using Quorate.Diagnostics.Text;
+using Quorate.Protocol.Verdicts;
+
+namespace Quorate.Replication.Joining;
+
+/// <summary>Whether a host can hold the data of a cluster.</summary>
+/// <param name="Obstacle">
+/// The reason why this host, as a member, would raise an alarm that stops the writes of the whole cluster; empty if it would not.
+/// It must not join then.
+/// </param>
+/// <param name="Doubt">
+/// The reason why copying the database to this host may fail; empty if there is none. This does not forbid joining, because a
+/// failed copy does not harm the cluster, and a disk that compresses holds more than it reports as free.
+/// </param>
+internal sealed record HostCapacityCheck(string Obstacle = "", string Doubt = "")
+{
+    /// <summary>
+    /// The data counts as nearly filling a host's quota or memory limit once it takes this share of it. Above this share of the
+    /// quota, a NOSPACE alarm does not end by itself.
+    /// </summary>
+    private const double FullShare = 0.9;
+
+    /// <summary>
+    /// Compares this host's quota, memory limit and free disk space with the data that the voters report. A limit is an obstacle
+    /// only if the data nearly fills it and it is also lower than the limit of every voter. So a cluster that is full can still
+    /// replace a member by an equal one. Voters that report no sizes are ignored. All sizes are in bytes.
+    /// </summary>
+    public static HostCapacityCheck Of(long quota, long freeSpace, long dataLimit, IEnumerable<ContactListResponse?> voters)
+    {
+        if (voters.OfType<ContactListResponse>().Where(voter => voter is { DatabaseBytes: > 0, IsStarting: false })
+            .ToArray() is not [_, ..] reports)
+        {
+            return new HostCapacityCheck();
+        }
+
+        long database = reports.Min(voter => voter.DatabaseBytes), data = reports.Min(voter => voter.DataBytes);
+        if (IsTooLow(quota, database, reports.Min(voter => voter.Quota > 0 ? voter.Quota : long.MaxValue)))
+        {
+            return new HostCapacityCheck(
+                $"its quota of {ByteSize.Format(quota)} is too low for a database of {ByteSize.Format(database)}; "
+                + "raise its --quota-backend-bytes");
+        }
+
+        if (IsTooLow(dataLimit, data, reports.Min(voter => voter.DataLimit)))
+        {
+            return new HostCapacityCheck($"its memory holds {ByteSize.Format(dataLimit)} of keys, leases and users, which take "
+                + $"{ByteSize.Format(data)}; give it more memory");
+        }
+
+        return new HostCapacityCheck(Doubt: freeSpace >= database ? ""
+            : $"its disk has {ByteSize.Format(freeSpace)} free for a database of {ByteSize.Format(database)}");
+    }
+
+    /// <summary>
+    /// Whether the data nearly fills a limit that is lower than those of all voters. The limit must be more than one percent
+    /// lower, because limits that are derived from the disk or the memory differ a little even between hosts of the same type.
+    /// </summary>
+    private static bool IsTooLow(long limit, long used, long lowestOfVoters) =>
+        used >= FullShare * limit && limit < 0.99 * lowestOfVoters;
+}

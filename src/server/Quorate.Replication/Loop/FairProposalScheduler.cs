@@ -1,0 +1,237 @@
+using Quorate.Fairness;
+using Quorate.Replication.Queues;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Loop;
+
+/// <summary>
+/// Decides which proposal enters the log next. The <see cref="ProposalWindow"/> limits the work that is proposed and not yet
+/// applied. Other proposals wait here, in one <see cref="CallerProposalQueue"/> for each caller and kind, and the flow that has
+/// used the least has the next turn (start-time fair queueing). A flow with little in flight bypasses the window, which is called
+/// an express turn. Only the member loop uses this class. All sizes are in the unit of <see cref="EntryCostEstimator"/>.
+/// </summary>
+/// <param name="mayPropose">Asked when a proposal has its turn. If it returns false, the proposal is dropped.</param>
+internal sealed class FairProposalScheduler(MemberOptions options, Predicate<PendingProposal> mayPropose)
+{
+    /// <summary>
+    /// The cost of unapplied proposals up to which a flow bypasses the window, so that a caller that writes little does not wait
+    /// behind others.
+    /// </summary>
+    private const long MaxExpressOfFlow = 32 * 1024;
+
+    /// <summary>The limit on the total cost of unapplied proposals that have bypassed the window.</summary>
+    private const long MaxExpress = ProposalWindow.MinSize;
+
+    private readonly Dictionary<(Account?, ProposalKind), CallerProposalQueue> _flows = [];
+    private readonly PriorityQueue<CallerProposalQueue, long> _turns = new();
+    private readonly Queue<Turn> _express = new();
+    private readonly Queue<(Turn Turn, long Since)> _underWay = new();
+    private readonly ProposalWindow _window = new(() => options.MaxEntryBytes / 4);
+    private readonly TimeProvider _time = options.Time;
+
+    /// <summary>
+    /// The <see cref="CallerProposalQueue.Used"/> that the flow which last left <see cref="_turns"/> had at that moment. A flow
+    /// that begins to wait starts from at least this value, so that it cannot save up turns.
+    /// </summary>
+    private long _virtualTime;
+
+    private long _inWindow;
+    private long _inExpress;
+    private long _lastNumber;
+    private bool _wasFull;
+
+    /// <summary>
+    /// The proposal whose latency is being measured to adjust the window: its sequence number, the timestamp at which it was
+    /// proposed, and the cost of all entries applied since. The number is 0 if none is being measured.
+    /// </summary>
+    private (long Number, long Since, long Cost) _round;
+
+    /// <summary>
+    /// The sequence number of the newest proposal that the applier may never report, because its call has ended or it has been
+    /// under way for an election timeout, and the last index of the log when <see cref="Tick"/> last looked for such proposals.
+    /// Once the log is applied up to that index, the proposals up to this number no longer count against the window.
+    /// </summary>
+    private (long Number, ulong Index) _doubted;
+
+    /// <summary>Whether proposals wait for room in the window.</summary>
+    public bool HasWaiting => _turns.Count > 0;
+
+    public bool IsEmpty => !HasWaiting && _express.Count == 0;
+
+    /// <summary>
+    /// An additional limit on the cost of the proposals in the window, which the applier lowers while database commits fall
+    /// behind. It does not hold back proposals that bypass the window.
+    /// </summary>
+    public long Room { get; set; }
+
+    public void Add(PendingProposal proposal)
+    {
+        (Account?, ProposalKind) key = (proposal.Call?.Account, proposal.Kind);
+        if (!_flows.TryGetValue(key, out CallerProposalQueue? flow))
+        {
+            _flows[key] = flow = new CallerProposalQueue();
+        }
+
+        long cost = flow.CostOf(proposal);
+        if (!flow.IsQueued && flow.UnderWay + cost <= MaxExpressOfFlow && _inExpress + cost <= MaxExpress)
+        {
+            _express.Enqueue(Begin(new Turn(proposal, flow, cost, IsExpress: true)));
+            return;
+        }
+
+        flow.Waiting.Enqueue(proposal);
+        if (!flow.IsQueued)
+        {
+            flow.Used = Math.Max(flow.Used, _virtualTime);
+            Enqueue(flow);
+        }
+    }
+
+    /// <summary>Returns the proposal to give to the core now; null if none waits, or if the window is full.</summary>
+    /// <param name="now">A timestamp of the member's clock.</param>
+    public PendingProposal? Take(long now)
+    {
+        while (NextTurn() is { } turn)
+        {
+            if (!mayPropose(turn.Proposal))
+            {
+                End(turn);
+                continue;
+            }
+
+            turn.Proposal.Number = ++_lastNumber;
+            _underWay.Enqueue((turn, now));
+            if (_round.Number == 0)
+            {
+                _round = (_lastNumber, now, 0);
+            }
+
+            return turn.Proposal;
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// Frees the room of applied proposals in the window. The log keeps the order of proposals, so all those before the newest
+    /// applied one are either applied or lost, and their room is freed too.
+    /// </summary>
+    public void Applied(AppliedBatch batch)
+    {
+        _round.Cost += batch.Cost;
+        if (_round.Number != 0 && _round.Number <= batch.NewestProposal)
+        {
+            _window.EndRound(_time.GetElapsedTime(_round.Since, batch.Time), _round.Cost, _wasFull);
+            _wasFull = false;
+        }
+
+        EndThrough(batch.NewestProposal);
+    }
+
+    /// <summary>
+    /// Frees the room in the window of all proposals that are not applied yet, because those that the new leader lacks will never
+    /// be applied.
+    /// </summary>
+    public void LeaderChanged() => EndThrough(_lastNumber);
+
+    /// <summary>
+    /// Forgets idle flows and ended calls. It also frees the room of proposals that the applier will never report, because their
+    /// calls were cancelled or they were lost on the way to the leader. Such a proposal may still be in the log and cause work,
+    /// so it keeps its room until the log is applied as far as it reached when the loss was suspected.
+    /// </summary>
+    /// <param name="applied">The index of the last applied entry.</param>
+    /// <param name="last">The index of the last entry in the log.</param>
+    public void Tick(ulong applied, ulong last)
+    {
+        if (applied >= Math.Min(_doubted.Index, last))
+        {
+            _doubted.Index = last;
+            EndThrough(_doubted.Number);
+            foreach ((Turn turn, long since) in _underWay)
+            {
+                if (!turn.Proposal.IsFinished && _time.GetElapsedTime(since) < options.ElectionTimeout)
+                {
+                    break;
+                }
+
+                _doubted.Number = turn.Proposal.Number;
+            }
+
+            EndThrough(applied >= last ? _doubted.Number : 0);
+        }
+
+        foreach (((Account?, ProposalKind) key, CallerProposalQueue flow) in _flows)
+        {
+            flow.RemoveFinished();
+            if (flow is { IsQueued: false, UnderWay: 0 })
+            {
+                _flows.Remove(key);
+            }
+        }
+    }
+
+    private Turn? NextTurn()
+    {
+        if (_express.TryDequeue(out Turn express))
+        {
+            return express;
+        }
+
+        while (_inWindow < Math.Min(_window.Size, Room) && _turns.TryDequeue(out CallerProposalQueue? flow, out long used))
+        {
+            _virtualTime = used;
+            flow.IsQueued = false;
+            if (flow.Waiting.TryDequeue(out PendingProposal? next))
+            {
+                var turn = new Turn(next, flow, flow.CostOf(next), IsExpress: false);
+                flow.Used += turn.Cost;
+                if (flow.Waiting.Count > 0)
+                {
+                    Enqueue(flow);
+                }
+
+                return Begin(turn);
+            }
+        }
+
+        _wasFull |= HasWaiting && _inWindow >= _window.Size;
+        return null;
+    }
+
+    private void Enqueue(CallerProposalQueue flow)
+    {
+        flow.IsQueued = true;
+        _turns.Enqueue(flow, flow.Used);
+    }
+
+    private Turn Begin(Turn turn)
+    {
+        Count(turn, turn.Cost);
+        return turn;
+    }
+
+    private void End(Turn turn) => Count(turn, -turn.Cost);
+
+    private void Count(Turn turn, long cost)
+    {
+        turn.Flow.UnderWay += cost;
+        (turn.IsExpress ? ref _inExpress : ref _inWindow) += cost;
+    }
+
+    private void EndThrough(long number)
+    {
+        while (_underWay.TryPeek(out (Turn Turn, long) oldest) && oldest.Turn.Proposal.Number <= number)
+        {
+            _underWay.Dequeue();
+            End(oldest.Turn);
+            if (oldest.Turn.Proposal.ApplyTime is { } time)
+            {
+                oldest.Turn.Flow.NoteApplyTime(time);
+            }
+        }
+
+        _round = _round.Number <= number ? default : _round;
+    }
+
+    private readonly record struct Turn(PendingProposal Proposal, CallerProposalQueue Flow, long Cost, bool IsExpress);
+}

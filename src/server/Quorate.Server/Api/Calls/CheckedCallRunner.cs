@@ -1,0 +1,139 @@
+using System.Diagnostics;
+using Google.Protobuf;
+using Grpc.Core;
+using Quorate.Auth;
+using Quorate.Http.Rpc;
+using Quorate.Protocol;
+using Quorate.Server.Replication;
+
+namespace Quorate.Server.Api.Calls;
+
+/// <summary>
+/// Runs the calls of one method, whether they arrive as gRPC or as JSON (spec 02 §12). It checks the member's state and then the
+/// caller, as the method's entry in <see cref="RpcMethod.All"/> demands, runs the handler, and translates its errors.
+/// </summary>
+internal sealed class CheckedCallRunner(string fullName, ServiceContext services)
+{
+    private readonly RpcMethod _method = RpcMethod.All[fullName];
+    private readonly IMember _member = services.Member;
+
+    /// <summary>
+    /// Refuses a call that this member cannot serve in its present state: it has diverged, is a learner, or lacks the leader that
+    /// the caller requires. Range, Put, DeleteRange and Txn bypass <c>RunAsync</c> for speed and call only this method, because
+    /// <c>KvService</c> identifies their callers itself.
+    /// </summary>
+    public void CheckMember(object? request, ServerCallContext call)
+    {
+        if (!_method.Inspects)
+        {
+            _member.Divergence.ThrowIfFound();
+        }
+
+        if (_member.IsLearner && (!_method.OnLearners || request is RangeRequest { Serializable: false }))
+        {
+            throw services.AsOfVersion(EtcdErrors.NotSupportedForLearner);
+        }
+
+        if (_member.LeaderId == 0 && CallMetadata.WantsLeader(call))
+        {
+            throw EtcdErrors.NoLeader;
+        }
+    }
+
+    /// <summary>Runs a unary call. If it is traced, this also creates the span of its request.</summary>
+    public async Task<IMessage> RunAsync(IUnaryHandler handler, IMessage request, ServerCallContext call)
+    {
+        using LongLivedCallCanceller? longLived = LongLivedCallCanceller.Begin(_method, services, call);
+        try
+        {
+            await AdmitAsync(request, call).ConfigureAwait(false);
+            Task handling;
+            using (Activity? span = RequestSpans.Begin(request))
+            {
+                handling = handler.Start(request, call);
+                await handling.ConfigureAwait(false);
+            }
+
+            if (_method.Right == RpcRight.User)
+            {
+                // Check the caller again. The methods that require RpcRight.User compute reports, such as the space usage. That
+                // takes time, so a report may contain data that was written after the caller's token was revoked.
+                await CheckCallerAsync(call).ConfigureAwait(false);
+            }
+
+            return handler.ResponseOf(handling);
+        }
+        catch (Exception error)
+        {
+            throw ErrorTranslation.Translate(_method, longLived?.Explain(error) ?? error, call);
+        }
+    }
+
+    /// <summary>
+    /// Runs a streaming call. Its error is returned as a failed task and not rethrown, because throwing is expensive and
+    /// thousands of streams can end at once.
+    /// </summary>
+    public Task RunStreamAsync(Func<Task> handler, ServerCallContext call) => OutcomeAsync(handler, call).Unwrap();
+
+    /// <summary>
+    /// Wraps the handler of a bidirectional stream, so that each call is checked first and its errors are translated.
+    /// </summary>
+    public DuplexStreamingServerMethod<TRequest, TResponse> Around<TRequest, TResponse>(
+        DuplexStreamingServerMethod<TRequest, TResponse> handler)
+        where TRequest : class
+        where TResponse : class =>
+        (requests, responses, call) => RunStreamAsync(() => handler(requests, responses, call), call);
+
+    private async Task<Task> OutcomeAsync(Func<Task> handler, ServerCallContext call)
+    {
+        using LongLivedCallCanceller? longLived = LongLivedCallCanceller.Begin(_method, services, call);
+        Exception? error;
+        try
+        {
+            await AdmitAsync(null, call).ConfigureAwait(false);
+            Task handling = handler();
+            await handling.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            error = TaskErrors.Of(handling);
+        }
+        catch (Exception refusal)
+        {
+            error = refusal;
+        }
+
+        error = longLived?.Explain(error) ?? error;
+        return error is null ? Task.CompletedTask : Task.FromException(ErrorTranslation.Translate(_method, error, call));
+    }
+
+    private async ValueTask AdmitAsync(object? request, ServerCallContext call)
+    {
+        CheckMember(request, call);
+        if (_method.CatchesUp)
+        {
+            await services.ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
+        }
+
+        await CheckCallerAsync(call).ConfigureAwait(false);
+    }
+
+    private async ValueTask CheckCallerAsync(ServerCallContext call)
+    {
+        if (_method.Right is RpcRight.Anyone or RpcRight.PerRequest || !_member.Auth.IsEnabled)
+        {
+            return;
+        }
+
+        AuthInfo? caller = await services.CallerAsync(call).ConfigureAwait(false);
+        switch (_method.Right)
+        {
+            case RpcRight.Login:
+                _member.Auth.CheckCaller(caller);
+                break;
+            case RpcRight.User:
+                _member.Auth.CheckUser(caller);
+                break;
+            default:
+                _member.Auth.CheckAdmin(caller);
+                break;
+        }
+    }
+}

@@ -1,0 +1,212 @@
+using System.Security.Authentication;
+using Quorate.Client.Connections;
+using Quorate.Http.Tls;
+using Quorate.Server.Hosting.Certificates;
+using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Hosting.Settings;
+using Quorate.Server.Logging;
+using Quorate.Server.Replication;
+using Quorate.Server.Security;
+using Quorate.Storage.Files;
+using Quorate.Transport.Issuing;
+using Quorate.Transport.Tls;
+
+namespace Quorate.Server.Hosting.Network;
+
+/// <summary>Converts the flags into the TLS settings for clients, for peers and for --join.</summary>
+internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
+{
+    /// <summary>
+    /// The longest time for which a client or peer is remembered after its last connection has closed. During a rotation of the
+    /// cluster secret, the member does not advise retiring the previous CA while a remembered caller has used it.
+    /// </summary>
+    private static readonly TimeSpan s_callerMemory = TimeSpan.FromMinutes(10);
+
+    private readonly SecurityFlags _flags = options.Security;
+    private readonly ReloadingFile<ClusterSecret>? _secret = OpenSecret(options.Security.Secret, log);
+
+    public TlsFiles Peers => field ??= _secret is null ? ForPeers() : FromSecret(secret => secret.Peers, _flags.PeerCrlFile);
+
+    public TlsFiles Clients =>
+        field ??= _secret is null ? ForClients() : FromSecret(secret => secret.Clients, _flags.ClientCrlFile);
+
+    /// <summary>The settings with which this member calls the client ports of others.</summary>
+    public FileTlsOptions Join => field ??= _secret is null ? JoinFiles.ReadTls()!
+        : FileTlsOptions.Of(RenewingCertificate.OfRoot(_secret, Owner, _flags.Secret.CertLifetime.Value), Protocols);
+
+    private string Owner => $"member {options.Name}";
+
+    private ConnectionFlagValues JoinFiles
+    {
+        get
+        {
+            (JoinFlags join, TlsFiles own) = (options.Join, Clients);
+            (string Cert, string Key) files =
+                own.ClientCertFile.Length > 0 ? (own.ClientCertFile, own.ClientKeyFile) : (own.CertFile, own.KeyFile);
+            files = join.Cert.Value.Length > 0 ? (join.Cert.Value, join.Key.Value) : files;
+            return new ConnectionFlagValues
+            {
+                CertFile = files.Cert,
+                KeyFile = files.Key,
+                CaFile = join.CaCert.Value.Length > 0 ? join.CaCert.Value : own.TrustedCaFile,
+                SkipsVerification = join.InsecureSkipTlsVerify.Value,
+                TlsVersions = Protocols,
+                RequiresTls = true,
+            };
+        }
+    }
+
+    private SslProtocols Protocols =>
+        (_flags.TlsMinVersion.Value == "TLS1.3" ? SslProtocols.None : SslProtocols.Tls12)
+        | (_flags.TlsMaxVersion.Value == "TLS1.2" ? SslProtocols.None : SslProtocols.Tls13);
+
+    /// <summary>
+    /// Starts to monitor the certificates that the member uses, and its cluster secret if it has one, until it stops.
+    /// </summary>
+    public void Watch(Member member) => new CertificateMonitor(member, [.. ListUses()], _secret is null ? null
+        : new ClusterSecretMonitor(member, _flags.Secret, _secret, Peers.Callers!, Clients.Callers!, log)).Start();
+
+    private static ReloadingFile<ClusterSecret>? OpenSecret(ClusterSecretFlags flags, EtcdLog log)
+    {
+        if (!flags.IsUsed)
+        {
+            return null;
+        }
+
+        try
+        {
+            ReloadingFile<ClusterSecret> secret = ClusterSecret.Open(flags.File.Value);
+            if (!OperatingSystem.IsWindows() && File.GetUnixFileMode(flags.File.Value).HasFlag(UnixFileMode.OtherRead))
+            {
+                log.Warn("every user can read the cluster secret, unless its directory is private", ("path", flags.File.Value));
+            }
+
+            return secret;
+        }
+        catch (IOException error)
+        {
+            throw new StartException("failed to read the cluster secret", ("error", error.Message));
+        }
+    }
+
+    private IEnumerable<TlsCertificateInspector> ListUses()
+    {
+        if (options.PeerListenUrls.Any(url => url.IsTls))
+        {
+            yield return TlsCertificateInspector.OfServer("peer", Peers);
+            if (Peers.ClientCertFile.Length > 0)
+            {
+                yield return new("peer_client", Peers.OwnAsClient, Peers.ClientCertFile, Peers.Trust, Peers.TrustedCaFile);
+            }
+        }
+
+        if (options.ClientListenUrls.Concat(options.Member.ListenClientHttpUrls.Value)
+            .Concat(options.Monitoring.ListenMetricsUrls.Value).Any(url => url.IsTls))
+        {
+            yield return TlsCertificateInspector.OfServer("server", Clients);
+        }
+
+        if (options.Join.IsUsed && JoinFiles is var files
+            && (files.CertFile, files.CaFile) != (Clients.CertFile, Clients.TrustedCaFile))
+        {
+            yield return new("join", Join.Client.Own, files.CertFile, Join.Client.Trust ?? CertificateTrust.System, files.CaFile);
+        }
+    }
+
+    private TlsFiles FromSecret(Func<ClusterSecret, CertificateAuthority> select, Flag<string> crlFile)
+    {
+        (string path, TimeSpan lifetime) = (_flags.Secret.File.Value, _flags.Secret.CertLifetime.Value);
+        return new TlsFiles
+        {
+            Issued = new RenewingCertificate(_secret!, select,
+                () => new Identity(Owner, User: null) { Hosts = SelfIssuedTlsUrls.FindHosts(options) }, lifetime,
+                TimeProvider.System),
+            Callers = new CallerCertificateRegistry(lifetime < s_callerMemory ? lifetime : s_callerMemory, TimeProvider.System),
+            CertFile = path,
+            KeyFile = path,
+            TrustedCaFile = path,
+            ClientCertAuth = true,
+            CrlFile = crlFile.Value,
+            CipherSuites = _flags.CipherSuites.Value,
+            Protocols = Protocols,
+            SkipsAddressCheck = _flags.PeerSkipClientSanVerification.Value,
+        };
+    }
+
+    private TlsFiles ForClients()
+    {
+        (string Cert, string Key) files = (_flags.CertFile.Value, _flags.KeyFile.Value);
+        if (_flags.AutoTls.Value)
+        {
+            files = OrSelfSigned(files, "client", [.. options.ClientListenUrls, .. options.Member.ListenClientHttpUrls.Value]);
+        }
+
+        return new TlsFiles
+        {
+            CertFile = files.Cert,
+            KeyFile = files.Key,
+            IsGenerated = files.Cert != _flags.CertFile.Value,
+            ClientCertFile = _flags.ClientCertFile.Value,
+            ClientKeyFile = _flags.ClientKeyFile.Value,
+            TrustedCaFile = _flags.TrustedCaFile.Value,
+            ClientCertAuth = _flags.ClientCertAuth.Value,
+            CrlFile = _flags.ClientCrlFile.Value,
+            AllowedNames = _flags.ClientCertAllowedCn.Value,
+            AllowedHostnames = _flags.ClientCertAllowedHostname.Value,
+            CipherSuites = _flags.CipherSuites.Value,
+            Protocols = Protocols,
+        };
+    }
+
+    private TlsFiles ForPeers()
+    {
+        (string Cert, string Key) files = (_flags.PeerCertFile.Value, _flags.PeerKeyFile.Value);
+        if (_flags.PeerAutoTls.Value)
+        {
+            files = OrSelfSigned(files, "peer", options.PeerListenUrls);
+        }
+
+        bool isSelfSigned = files.Cert != _flags.PeerCertFile.Value;
+        return new TlsFiles
+        {
+            CertFile = files.Cert,
+            KeyFile = files.Key,
+            ClientCertFile = _flags.PeerClientCertFile.Value,
+            ClientKeyFile = _flags.PeerClientKeyFile.Value,
+            TrustedCaFile = _flags.PeerTrustedCaFile.Value,
+            ClientCertAuth = _flags.PeerClientCertAuth.Value,
+            CrlFile = _flags.PeerCrlFile.Value,
+            AllowedNames = _flags.PeerCertAllowedCn.Value,
+            AllowedHostnames = _flags.PeerCertAllowedHostname.Value,
+            CipherSuites = _flags.CipherSuites.Value,
+            Protocols = Protocols,
+            SkipsAddressCheck = _flags.PeerSkipClientSanVerification.Value,
+            IsGenerated = isSelfSigned,
+            TrustsAnyServer = isSelfSigned,
+            ServerName = _flags.PeerTrustedCaFile.Value.Length == 0 ? options.Discovery.Srv.Value : "",
+        };
+    }
+
+    /// <summary>Returns the configured files; if there are none, self-signed ones for the listening addresses.</summary>
+    /// <param name="side">"client" or "peer".</param>
+    private (string Cert, string Key) OrSelfSigned((string Cert, string Key) configured, string side, IReadOnlyList<EtcdUrl> urls)
+    {
+        if (configured.Cert.Length > 0 || configured.Key.Length > 0)
+        {
+            log.Warn($"ignoring {side} auto TLS since certs given");
+            return configured;
+        }
+
+        try
+        {
+            LocalFileSystem.Instance.CreateDurableDirectory(options.DataDirectory);
+            string directory = Path.Combine(options.DataDirectory, "fixtures", side);
+            IEnumerable<string> hosts = urls.Where(url => !url.IsUnix).Select(url => url.Host);
+            return SelfSignedCertificate.Ensure(directory, hosts, _flags.SelfSignedCertValidity.Value, log);
+        }
+        catch (IOException error)
+        {
+            throw new StartException($"failed to get {side} self-signed certs", ("error", error.Message));
+        }
+    }
+}

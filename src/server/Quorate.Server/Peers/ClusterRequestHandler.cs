@@ -1,0 +1,211 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+using System.Text.Json;
+using Microsoft.AspNetCore.Http;
+using Quorate.Mvcc;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Requests;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+using static Quorate.Server.Peers.PeerHttpHelpers;
+
+namespace Quorate.Server.Peers;
+
+/// <summary>
+/// Handles the HTTP requests of other members for the member list, the promotion of a learner, the state of a downgrade, and the
+/// hash of the keys (spec 04 §4.3, §4.4, §4.7, §4.8).
+/// </summary>
+internal sealed class ClusterRequestHandler(IMember member, IPeerHandler handler, PeerTransport transport,
+    SenderClusterCheck senders)
+{
+    public async Task GetMembersAsync(HttpContext context)
+    {
+        if (!await IsVerbAsync(context, "GET"))
+        {
+            return;
+        }
+
+        senders.SetClusterId(context);
+        if (SenderOf(context) is var asker and not 0)
+        {
+            if (await FindStatusAsync(asker, context.RequestAborted) is not { } standing)
+            {
+                await ErrorAsync(context, 503, "this member is stopping, or installing a snapshot");
+                return;
+            }
+
+            context.Response.Headers[PeerHeaders.Standing] = standing.ToString();
+        }
+
+        // The report is sent even if the request names no sender, because a member that checks whether it may start does not send
+        // its ID yet.
+        context.Response.Headers[MemberStateHeader.Name] = MemberStateHeader.Format(member.Report);
+
+        if (member.Divergence.Reason is not null)
+        {
+            context.Response.Headers[PeerHeaders.Diverged] = "1";
+        }
+
+        if (member.Options.Disk?.Announced is { } spare)
+        {
+            context.Response.Headers[PeerHeaders.DiskLow] = spare.ToString(CultureInfo.InvariantCulture);
+        }
+
+        long quota = Replication.Quota.Of(member.Options.QuotaBackendBytes);
+        context.Response.Headers[PeerHeaders.Quota] = quota.ToString(CultureInfo.InvariantCulture);
+        context.Response.Headers[PeerHeaders.Settings] = member.Options.ClusterWideSettings.Text;
+        context.Response.Headers[PeerHeaders.Ancestors] = handler.Lineage?.AncestorsText;
+
+        // Read the index before the members, so that the list is at least as new as the index.
+        context.Response.Headers[PeerHeaders.AppliedIndex] = member.AppliedIndex.ToString(CultureInfo.InvariantCulture);
+        await WriteJsonAsync(context, MembersJson(member.Cluster));
+    }
+
+    private async Task<MemberIdStatus?> FindStatusAsync(ulong asker, CancellationToken cancellation)
+    {
+        try
+        {
+            return await handler.FindStatusAsync(asker, cancellation);
+        }
+        catch (EtcdException)
+        {
+            return null;
+        }
+    }
+
+    private static string MembersJson(ClusterView view)
+    {
+        var buffer = new ArrayBufferWriter<byte>();
+        using (var writer = new Utf8JsonWriter(buffer, MemberJson.Options))
+        {
+            writer.WriteStartArray();
+            foreach (ClusterMember each in view.Sorted)
+            {
+                each.WriteTo(writer);
+            }
+
+            writer.WriteEndArray();
+        }
+
+        return Encoding.UTF8.GetString(buffer.WrittenSpan) + "\n";
+    }
+
+    public async Task PromoteAsync(HttpContext context, string id)
+    {
+        if (!await IsVerbAsync(context, "POST"))
+        {
+            return;
+        }
+
+        senders.SetClusterId(context);
+        if (!ulong.TryParse(id, NumberStyles.None, CultureInfo.InvariantCulture, out ulong learner))
+        {
+            await ErrorAsync(context, 404, $"member {id} not found in cluster");
+            return;
+        }
+
+        try
+        {
+            string? token = context.Request.Headers.Authorization.FirstOrDefault();
+            await member.CatchUpWithLoginAsync(token, context.RequestAborted);
+            member.Auth.CheckAdmin(member.Auth.IsEnabled && token is not null ? member.Auth.Resolve(token) : null);
+            await member.PromoteMemberAsync(learner, token, context.RequestAborted);
+            await WriteJsonAsync(context, MembersJson(member.Cluster));
+        }
+        catch (EtcdException error)
+        {
+            if (error.Advice is { } advice)
+            {
+                context.Response.Headers[PeerHeaders.Refusal] =
+                    $"{error.Code} {Uri.EscapeDataString(error.Message)} {Uri.EscapeDataString(advice)}";
+            }
+
+            await (error.Kind switch
+            {
+                EtcdErrorKind.MemberNotFound => ErrorAsync(context, 404, "membership: ID not found"),
+                EtcdErrorKind.MemberNotLearner => ErrorAsync(context, 412, "membership: can only promote a learner member"),
+                EtcdErrorKind.LearnerNotReady => ErrorAsync(context, 412, error.Message),
+                _ => InternalErrorAsync(context),
+            });
+        }
+    }
+
+    public async Task DowngradeEnabledAsync(HttpContext context)
+    {
+        if (!await IsVerbAsync(context, "GET"))
+        {
+            return;
+        }
+
+        senders.SetClusterId(context);
+        try
+        {
+            await member.ReadBarrierAsync(context.RequestAborted);
+            context.Response.ContentType = "text/plain";
+            await context.Response.WriteAsync(member.Cluster.DowngradeTarget is null ? "false" : "true", context.RequestAborted);
+        }
+        catch (EtcdException error)
+        {
+            await ErrorAsync(context, 500, $"failed linearized read: {error.Message}");
+        }
+    }
+
+    public async Task HashAsync(HttpContext context)
+    {
+        if (!await IsVerbAsync(context, "GET"))
+        {
+            return;
+        }
+
+        string? cluster = context.Request.Headers[PeerHeaders.ClusterId].FirstOrDefault();
+        if ((!string.IsNullOrEmpty(cluster) && cluster != transport.Identity.ClusterId.ToString("x"))
+            || Lineage.Differ(Lineage.Parse(context.Request.Headers[PeerHeaders.Lineage]), handler.Lineage))
+        {
+            await ErrorAsync(context, 412, "cluster ID mismatch");
+            return;
+        }
+
+        long revision;
+        try
+        {
+            using JsonDocument document = JsonDocument.Parse(await ReadBodyAsync(context, MaxSmallBody));
+            revision = document.RootElement.TryGetProperty("revision", out JsonElement value) ? value.GetInt64() : 0;
+        }
+        catch (Exception error) when (error is JsonException or InvalidOperationException or FormatException)
+        {
+            await ErrorAsync(context, 400, "error unmarshalling request");
+            return;
+        }
+
+        try
+        {
+            KeyHash hash = await member.Keyspace.HashKvAsync(revision, transport.Time, context.RequestAborted);
+            senders.SetClusterId(context);
+            await WriteJsonAsync(context, MemberJson.Object(writer =>
+            {
+                writer.WriteStartObject("header");
+                writer.WriteNumber("revision", hash.Revision);
+                writer.WriteEndObject();
+                if (hash.Hash != 0)
+                {
+                    writer.WriteNumber("hash", hash.Hash);
+                }
+
+                if (hash.CompactRevision != 0)
+                {
+                    writer.WriteNumber("compact_revision", hash.CompactRevision);
+                }
+
+                if (member.Options.CompatVersion >= new Version(3, 6))
+                {
+                    writer.WriteNumber("hash_revision", hash.HashRevision);
+                }
+            }));
+        }
+        catch (EtcdException error)
+        {
+            await ErrorAsync(context, 400, error.Message["etcdserver: ".Length..]);
+        }
+    }
+}
