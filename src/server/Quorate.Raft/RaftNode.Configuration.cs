@@ -4,10 +4,10 @@ namespace Quorate.Raft;
 /// <remarks>
 /// Members apply a change at different times, so they may count majorities in different configurations. That is safe as long as
 /// these configurations are at most one change apart, because any majority before a change overlaps any majority after it. Two
-/// rules limit the distance. A leader appends a change only when it has applied all earlier ones, so all changes in a log but the
-/// last are committed. And a member campaigns only when it has applied all changes in its log but the last, and any other change
-/// that it knows to be committed. Without these rules, a candidate that is two changes behind could win with a majority that has
-/// no member in common with the current one, and there would be two leaders.
+/// rules limit the distance. A leader appends a change only when it has applied all earlier ones, so each change from a leader
+/// proves that the earlier ones are committed. And a member campaigns only when it has applied all changes that it knows to be
+/// committed, by that proof or otherwise. Without these rules, a candidate that is two changes behind could win with a majority
+/// that has no member in common with the current one, and there would be two leaders.
 /// </remarks>
 public sealed partial class RaftNode
 {
@@ -114,6 +114,20 @@ public sealed partial class RaftNode
         }
 
         return change.LeavesJoint ? "not in joint state; refusing empty conf change" : ConfChangeRefusal(change);
+    }
+
+    /// <summary>
+    /// Commits the configuration changes that a later one proves to be committed, in case a crash has lost the commit index that
+    /// came with it. Only a change that a leader has appended is such a proof. --force-new-cluster appends several changes at
+    /// once without a leader, and if its start then fails, the old cluster may still overwrite them. They have the request ID 0.
+    /// </summary>
+    private void CommitProvenChanges()
+    {
+        if (!_options.DisableConfChangeValidation && _log.FindUncommittedChanges() is var (previous, last)
+            && (last.Type != EntryType.ConfChange || RaftWire.DecodeConfChange(last.Data).Id != 0))
+        {
+            _log.CommitTo(previous);
+        }
     }
 
     private static ConfChangeV2 DecodeChange(Entry entry) => entry.Type == EntryType.ConfChange

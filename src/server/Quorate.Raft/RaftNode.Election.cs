@@ -71,11 +71,7 @@ public sealed partial class RaftNode
             return;
         }
 
-        if (!_options.DisableConfChangeValidation)
-        {
-            _log.CommitChangesBeforeLast();
-        }
-
+        CommitProvenChanges();
         for (ulong index = Math.Max(_log.Applied + 1, _log.FirstIndex); index <= _log.Committed; index++)
         {
             if (_log[index].Type != EntryType.Normal)

@@ -22,6 +22,21 @@ public sealed class TornWriteTests
         Assert.Equal([1UL, 2UL, 4UL], node.DequeueReady().Append!.MessagesAfter.Select(request => request.To));
     }
 
+    /// <summary>Go etcd leaves such a log if a start with --force-new-cluster fails.</summary>
+    [Fact]
+    public void Removals_that_no_leader_has_appended_stay_uncommitted()
+    {
+        Entry[] removals = [.. new ulong[] { 1, 2 }.Select(voter => new Entry(1, voter + 1, EntryType.ConfChange,
+            RaftWire.Encode(new ConfChange(0, ConfChangeType.RemoveNode, voter, default))))];
+        var log = new RaftLog(0, 0, [new Entry(1, 1, EntryType.Normal, default), .. removals]);
+        var node = new RaftNode(new RaftOptions { Id = 3, Random = new Random(1) }, new HardState(1, 1, 1), log,
+            new ConfState { Voters = [1, 2, 3] });
+
+        node.Campaign();
+
+        Assert.Equal(1UL, log.Committed);
+    }
+
     private static Entry Adding(ulong voter, ulong index) =>
-        new(1, index, EntryType.ConfChange, RaftWire.Encode(new ConfChange(0, ConfChangeType.AddNode, voter, default)));
+        new(1, index, EntryType.ConfChange, RaftWire.Encode(new ConfChange(Id: index, ConfChangeType.AddNode, voter, default)));
 }

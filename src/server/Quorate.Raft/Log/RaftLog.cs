@@ -199,16 +199,10 @@ public sealed class RaftLog
     }
 
     /// <summary>
-    /// Commits all configuration changes in the log but the last. A leader appends a change only when it has applied all earlier
-    /// ones, so the last change proves that they are committed, even if a crash has lost the commit index that came with it.
+    /// Returns the last configuration change, and the index of the change before it. Returns null unless both are uncommitted.
     /// </summary>
-    internal void CommitChangesBeforeLast()
-    {
-        if (_changes is [.., ulong previous, _])
-        {
-            CommitTo(previous);
-        }
-    }
+    internal (ulong Previous, Entry Last)? FindUncommittedChanges() =>
+        _changes is [.., ulong previous, ulong last] && previous > Committed ? (previous, this[last]) : null;
 
     private RaftFatalException MissingEntries(ulong committed) =>
         new($"tocommit({committed}) is out of range [lastIndex({LastIndex})]. Was the raft log corrupted, truncated, or lost?")
