@@ -1,3 +1,5 @@
+using Quorate.Diagnostics.Text;
+
 namespace Quorate.CommandLine;
 
 /// <summary>Formats commands that the operator can copy into a shell.</summary>
@@ -14,8 +16,10 @@ internal static class ShellCommandText
 
         // Control characters and bytes that are not UTF-8 must not reach the terminal, so a word with them is written as $'...'
         // with escapes. They show as backslashes in Go's quoting, once the word's own backslashes and double quotes are left out.
+        // The same goes for invisible characters: the output would escape them in a way that the shell does not undo.
         byte[] bytes = GoText.ToBytes(word);
         return GoText.Quote([.. bytes.Where(each => each is not ((byte)'\\' or (byte)'"'))]).Contains('\\')
+            || InvisibleCharEscaper.OneLine(word) != word
             ? $"$'{string.Concat(bytes.Select(Escape))}'"
             : $"'{word.Replace("'", @"'\''", StringComparison.Ordinal)}'";
     }

@@ -17,6 +17,7 @@ public sealed class EscapingStreamTests
     [Theory]
     [InlineData("plain äöü 漢字 🙂\n\ttext\n", "plain äöü 漢字 🙂\n\ttext\n")]
     [InlineData("\u001b[2J\u001b]0;title\u0007", "\\x1b[2J\\x1b]0;title\\x07")]
+    [InlineData("a\u202eb 👩\u200d💻", "a\\u202eb 👩\u200d💻")]
     [InlineData("safe\rfake", "safe\\x0dfake")]
     [InlineData("a\u0000b\u007fc\u009b31m", "a\\x00b\\x7fc\\x9b31m")]
     public void Control_characters_other_than_newline_and_tab_are_escaped_in_terminal_output(string written, string shown)

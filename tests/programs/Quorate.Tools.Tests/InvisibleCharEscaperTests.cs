@@ -54,7 +54,7 @@ public sealed class InvisibleCharEscaperTests
 
     [Theory]
     [InlineData(false, "\e\u202e\n[\0\u202e\n")]
-    [InlineData(true, "\\x1b\u202e\n[\\u0000\\u202e\n")]
+    [InlineData(true, "\\x1b\\u202e\n[\\x00\\u202e\n")]
     public void Keys_and_values_reach_a_script_unchanged(bool isTerminal, string printed)
     {
         using var output = new MemoryStream();
@@ -64,7 +64,7 @@ public sealed class InvisibleCharEscaperTests
         Printer.Output = real;
 
         printer.Bytes(ByteString.CopyFromUtf8("\e\u202e"));
-        printer.LineWithKeys("[\0\u202e");
+        printer.ExactLine("[\0\u202e");
 
         Assert.Equal(printed, Encoding.UTF8.GetString(output.ToArray()));
     }

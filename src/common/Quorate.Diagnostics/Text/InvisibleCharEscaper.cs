@@ -62,7 +62,7 @@ internal static class InvisibleCharEscaper
     /// Whether a character is a control or format character, or a line or paragraph separator. The listed numbers are the
     /// grapheme joiner and the Hangul fillers, which are blank too, but belong to other Unicode categories.
     /// </summary>
-    private static bool IsInvisible(Rune letter) => letter.Value is 0x34f or 0x115f or 0x1160 or 0x3164 or 0xffa0
+    public static bool IsInvisible(Rune letter) => letter.Value is 0x34f or 0x115f or 0x1160 or 0x3164 or 0xffa0
         || Rune.GetUnicodeCategory(letter) is UnicodeCategory.Control or UnicodeCategory.Format
             or UnicodeCategory.LineSeparator or UnicodeCategory.ParagraphSeparator;
 }

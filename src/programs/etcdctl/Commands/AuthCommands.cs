@@ -236,7 +236,7 @@ internal static class AuthCommands
         printer.Print(response, () =>
         {
             printer.Line($"User: {name}");
-            printer.Line("Roles:" + string.Concat(response.Roles.Select(role => $" {role}")));
+            printer.ExactLine("Roles:" + string.Concat(response.Roles.Select(role => $" {role}")));
         },
         json => json.Object(() =>
         {
@@ -255,7 +255,7 @@ internal static class AuthCommands
         {
             foreach (string user in response.Users)
             {
-                context.Printer.Line(user);
+                context.Printer.ExactLine(user);
             }
         },
         json => json.Object(() =>
@@ -275,7 +275,7 @@ internal static class AuthCommands
         {
             foreach (string role in response.Roles)
             {
-                context.Printer.Line(role);
+                context.Printer.ExactLine(role);
             }
         },
         json => json.Object(() =>
@@ -310,7 +310,7 @@ internal static class AuthCommands
             foreach (Permission permission in response.Perm.Where(each =>
                 each.PermType == type || each.PermType == Permission.Types.Type.Readwrite))
             {
-                printer.LineWithKeys("\t" + RangeText(permission.Key, permission.RangeEnd));
+                printer.ExactLine("\t" + RangeText(permission.Key, permission.RangeEnd));
             }
         }
     },

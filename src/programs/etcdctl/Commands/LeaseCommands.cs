@@ -114,7 +114,7 @@ internal static class LeaseCommands
 
             printer.Write($"lease {GoText.LeaseId(id)} granted with TTL({response.GrantedTTL}s), remaining({response.TTL}s)");
             IEnumerable<string> keys = response.Keys.Select(key => key.ToStringUtf8());
-            printer.LineWithKeys(withKeys ? $", attached keys([{string.Join(' ', keys)}])" : "");
+            printer.ExactLine(withKeys ? $", attached keys([{string.Join(' ', keys)}])" : "");
         },
         json => json.Object(() =>
         {

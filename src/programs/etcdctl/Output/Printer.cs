@@ -99,10 +99,12 @@ internal sealed class Printer
 
     public void Line(string text) => Write(text + "\n");
 
-    /// <summary>Writes a line that contains keys. It is escaped only for a terminal, since scripts need the exact keys.</summary>
-    public void LineWithKeys(string text)
+    /// <summary>
+    /// Writes a line with keys, users or roles. It is escaped only for a terminal, since scripts pass these on to other commands.
+    /// </summary>
+    public void ExactLine(string text)
     {
-        _output.Write(Encoding.UTF8.GetBytes((_output is EscapingStream ? InvisibleCharEscaper.Lines(text) : text) + "\n"));
+        _output.Write(Encoding.UTF8.GetBytes(text + "\n"));
         _output.Flush();
     }
 
