@@ -148,9 +148,11 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer 
     {
         // Before a spare takes a seat only to even out the zones, it must have waited as long as it would for a dead voter. That
         // time doubles with each recent move, so a zone that keeps failing and returning causes only a few moves.
+        // A learner's own move is counted already. It needs the simple time, in case it was added for a drain that has failed.
+        TimeSpan credited = waited / Math.Pow(2, learner == 0 ? RecentSpreads : 0);
         SeatDecision Find(SeatFinder judge) => judge.Find(spare, learner) switch
         {
-            { IsForSpread: true } when learner == 0 && waited / Math.Pow(2, RecentSpreads) < SeatFinder.PatienceOf(spare) =>
+            { IsForSpread: true } when credited < SeatFinder.PatienceOf(spare) =>
                 new SeatDecision(IsFree: false, "it evens out the zones once it has been stable for long enough"),
             var found => found,
         };

@@ -223,6 +223,23 @@ public sealed class HandoverTests
     }
 
     [Fact]
+    public void The_successor_of_a_failed_drain_does_not_take_the_seat_for_the_spread_before_it_is_stable()
+    {
+        VirtualMember host = _cluster.AddMachine("d");
+        host.Adjust = options => options with { CanBeSpare = true, Zone = "north" };
+        _cluster[2].Unreachable = [host];
+        _ = _joining.Start(host, new JoinSettings([_cluster[0].ClientUrl]) { Voters = 3, ReplaceDeadAfter = 30 * s_patience });
+        Drain("b");
+        _cluster.RunFor(s_patience / 2);
+        Assert.Equal("? a b c", Members);
+
+        _cluster.RunFor(s_patience);
+        _cluster[2].Unreachable = [];
+        _cluster.RunFor(s_patience);
+        Assert.Equal("a b c", Members);
+    }
+
+    [Fact]
     public void The_second_move_for_the_spread_waits_twice_as_long()
     {
         AddSpare("d", options => options with { Zone = "north" });
