@@ -63,7 +63,8 @@ internal sealed class WatchReader : IDisposable
     }
 
     /// <summary>
-    /// Whether <c>ReadAsync</c> returns the next confirmation of the watch. It is cleared once one has been returned.
+    /// Whether <c>ReadAsync</c> returns the next response with <c>Created</c> set, which a member sends each time the watch is
+    /// opened or resumed. It becomes false once one has been returned.
     /// </summary>
     public bool ReportsCreation { get; set; }
 

@@ -89,8 +89,10 @@ public sealed class FullHeapTests : IDisposable
         TestStore store = isFull ? _full : _ample;
         Fill(store, Enumerable.Range(0, Keys), lease: 0);
         store.CopyTo("/snapshot");
-        using var read = new Reading.MovableReadHold(store.Keyspace.OldStates,
-            store.Keyspace.BeginRead().View) { Holder = "test" };
+        using var read = new Reading.MovableReadHold(store.Keyspace.OldStates, store.Keyspace.BeginRead().View)
+        {
+            Holder = "test",
+        };
         read.Register(store.Keyspace.OldStates);
 
         store.Keyspace.Replace(() => store.Backend.Replace("/snapshot"));
@@ -107,8 +109,11 @@ public sealed class FullHeapTests : IDisposable
         keys.Reload();
         long size = keys.Heap.DataBytes;
         keys.OldStates.MemoryLimit = () => size / 2;
-        using var read = new Reading.MovableReadHold(keys.OldStates, keys.BeginRead().View) { Holder = "test",
-            IsScanning = true };
+        using var read = new Reading.MovableReadHold(keys.OldStates, keys.BeginRead().View)
+        {
+            Holder = "test",
+            IsScanning = true,
+        };
         read.Register(keys.OldStates);
 
         Enumerable.Range(0, 3 * Keys / 100).ToList().ForEach(number => Delete(_ample, KeyOf(100 * number), ""));

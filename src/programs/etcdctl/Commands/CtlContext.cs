@@ -63,7 +63,8 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     public string Variable(string name) => environment.GetValueOrDefault(name, "");
 
     /// <summary>
-    /// Returns the endpoints from the DNS records of --discovery-srv; without such records, those of <c>Endpoints</c>.
+    /// Returns the endpoints from the DNS records of --discovery-srv. Returns <c>Endpoints</c> if that flag is not given, or if
+    /// all discovered endpoints are ignored as insecure. It fails if the domain has no records.
     /// </summary>
     public Task<IReadOnlyList<string>> TargetsAsync() => Connection.FindEndpointsAsync();
 

@@ -33,7 +33,7 @@ internal sealed class BucketClient : IDisposable
     private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(5);
 
-    private readonly S3Credentials _credentials;
+    private readonly ReloadableS3Credentials _credentials;
     private volatile bool _hasAnswered;
 
     /// <summary>

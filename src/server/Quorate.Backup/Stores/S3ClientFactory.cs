@@ -15,7 +15,7 @@ internal static class S3ClientFactory
     private const string DefaultRegion = "us-east-1";
 
     /// <exception cref="BackupException">A setting is wrong, or there are no credentials.</exception>
-    public static (AmazonS3Client Client, S3Credentials Credentials) Create(S3Options options)
+    public static (AmazonS3Client Client, ReloadableS3Credentials Credentials) Create(S3Options options)
     {
         try
         {
@@ -43,7 +43,7 @@ internal static class S3ClientFactory
             };
             bool isCustom = SetEndpoint(config, options.Endpoint, ofSdk);
             config.ForcePathStyle = isCustom && !options.IsVirtualHosted;
-            var credentials = new S3Credentials(options.Credentials);
+            var credentials = new ReloadableS3Credentials(options.Credentials);
             return (isCustom && region != ofSdk ? new CustomRegionS3Client(credentials, config, region)
                 : new AmazonS3Client(credentials, config), credentials);
         }

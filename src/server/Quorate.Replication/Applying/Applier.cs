@@ -322,7 +322,7 @@ internal sealed class Applier : Worker
         long committed = _commitTimes.Take(entry.Index);
         proposal?.Call?.Reached(WritePhase.Committed, committed);
         _newestProposal = Math.Max(_newestProposal, proposal?.Number ?? 0);
-        if (proposal is not { Kind: ProposalKind.OpenEnded })
+        if (proposal is not { Kind: ProposalQueueClass.OpenEnded })
         {
             ApplyRequest(entry, proposal, isV2);
             return;

@@ -3,15 +3,15 @@ using Quorate.Replication.Queues;
 namespace Quorate.Replication.Loop;
 
 /// <summary>
-/// The queue of proposals that have the same caller and the same <see cref="ProposalKind"/>. The
+/// The queue of proposals that have the same caller and the same <see cref="ProposalQueueClass"/>. The
 /// <see cref="FairProposalScheduler"/> lets these flows take turns. All sizes are in the unit of
 /// <see cref="EntryCostEstimator"/>.
 /// </summary>
 internal sealed class CallerProposalQueue
 {
     /// <summary>
-    /// The lowest estimate for applying a proposal of the kind <see cref="ProposalKind.OpenEnded"/>, whose size does not tell how
-    /// much work it causes. Even if the last one was cheap, the next may not be.
+    /// The lowest estimate for applying a proposal of the kind <see cref="ProposalQueueClass.OpenEnded"/>, whose size does not
+    /// tell how much work it causes. Even if the last one was cheap, the next may not be.
     /// </summary>
     private const long MinApplyCost = 8 * 1024;
 
@@ -43,7 +43,7 @@ internal sealed class CallerProposalQueue
     /// </summary>
     public long CostOf(PendingProposal proposal)
     {
-        if (proposal.Kind != ProposalKind.OpenEnded)
+        if (proposal.Kind != ProposalQueueClass.OpenEnded)
         {
             return proposal.Cost;
         }

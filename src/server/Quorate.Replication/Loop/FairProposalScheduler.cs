@@ -22,7 +22,7 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
     /// <summary>The limit on the total cost of unapplied proposals that have bypassed the window.</summary>
     private const long MaxExpress = ProposalWindow.MinSize;
 
-    private readonly Dictionary<(Account?, ProposalKind), CallerProposalQueue> _flows = [];
+    private readonly Dictionary<(Account?, ProposalQueueClass), CallerProposalQueue> _flows = [];
     private readonly PriorityQueue<CallerProposalQueue, long> _turns = new();
     private readonly Queue<Turn> _express = new();
     private readonly Queue<(Turn Turn, long Since)> _underWay = new();
@@ -66,7 +66,7 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
 
     public void Add(PendingProposal proposal)
     {
-        (Account?, ProposalKind) key = (proposal.Call?.Account, proposal.Kind);
+        (Account?, ProposalQueueClass) key = (proposal.Call?.Account, proposal.Kind);
         if (!_flows.TryGetValue(key, out CallerProposalQueue? flow))
         {
             _flows[key] = flow = new CallerProposalQueue();
@@ -160,7 +160,7 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
             EndThrough(applied >= last ? _doubted.Number : 0);
         }
 
-        foreach (((Account?, ProposalKind) key, CallerProposalQueue flow) in _flows)
+        foreach (((Account?, ProposalQueueClass) key, CallerProposalQueue flow) in _flows)
         {
             flow.RemoveFinished();
             if (flow is { IsQueued: false, UnderWay: 0 })

@@ -30,12 +30,13 @@ internal static class EntryCostEstimator
     /// </summary>
     public static int KeysOf(TxnRequest txn) => Math.Max(KeysOf(txn.Success), KeysOf(txn.Failure));
 
-    public static ProposalKind KindOf(InternalRaftRequest request, long cost) => cost switch
+    public static ProposalQueueClass KindOf(InternalRaftRequest request, long cost) => cost switch
     {
-        _ when IsOpenEnded(request.Put) || IsOpenEnded(request.DeleteRange) || IsOpenEnded(request.Txn) => ProposalKind.OpenEnded,
-        <= MaxSmall => ProposalKind.Small,
-        <= MaxMedium => ProposalKind.Medium,
-        _ => ProposalKind.Large,
+        _ when IsOpenEnded(request.Put) || IsOpenEnded(request.DeleteRange) || IsOpenEnded(request.Txn) =>
+            ProposalQueueClass.OpenEnded,
+        <= MaxSmall => ProposalQueueClass.Small,
+        <= MaxMedium => ProposalQueueClass.Medium,
+        _ => ProposalQueueClass.Large,
     };
 
     private static int KeysOf(IList<RequestOp> branch)

@@ -20,7 +20,7 @@ internal sealed class PendingProposal : PendingCall
     /// </summary>
     public InternalRaftRequest? Request { get; init; }
 
-    public ProposalKind Kind { get; init; }
+    public ProposalQueueClass Kind { get; init; }
 
     /// <summary>
     /// The <see cref="EntryCostEstimator"/> of the proposal, as estimated from the request before it is applied.
@@ -34,7 +34,7 @@ internal sealed class PendingProposal : PendingCall
     public long Number { get; set; }
 
     /// <summary>
-    /// How long applying the proposal took; null unless it is <see cref="ProposalKind.OpenEnded"/> and applied.
+    /// How long applying the proposal took; null unless it is <see cref="ProposalQueueClass.OpenEnded"/> and applied.
     /// </summary>
     public TimeSpan? ApplyTime { get; set; }
 

@@ -68,7 +68,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
     {
         try
         {
-            ProposalKind kind = request.LeaseRevoke is null ? ProposalKind.Own : ProposalKind.Expiry;
+            ProposalQueueClass kind = request.LeaseRevoke is null ? ProposalQueueClass.Own : ProposalQueueClass.Expiry;
             using IDisposable? space = await rules.ClaimSpaceAsync(request).ConfigureAwait(false);
             object response = await Propose(request, kind, onlyInTerm, null, local.Ending).ConfigureAwait(false);
             if (response is LeaseRevokeResponse revoked)
@@ -101,7 +101,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
     /// <param name="kind">
     /// The kind of a proposal that the member makes by itself; null to derive the kind from the request.
     /// </param>
-    private ValueTask<object> Propose(InternalRaftRequest request, ProposalKind? kind, ulong onlyInTerm, IQueuedCall? call,
+    private ValueTask<object> Propose(InternalRaftRequest request, ProposalQueueClass? kind, ulong onlyInTerm, IQueuedCall? call,
         CancellationToken cancellation)
     {
         // A member with a lasting backlog of unapplied entries would answer too late. A refusal lets the client try another
@@ -171,7 +171,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
             Type = type,
             Holds = holds,
             Cost = EntryCostEstimator.Of(data.Length),
-            Kind = ProposalKind.Own,
+            Kind = ProposalQueueClass.Own,
             Started = _time.GetTimestamp(),
             Cancellation = cancellation,
         });

@@ -22,7 +22,7 @@ internal abstract class ActiveLimit(StoredLimit role)
 
     public long Refusals => Volatile.Read(ref _refusals);
 
-    public WritesInFlight InFlight { get; } = new();
+    public InFlightWriteWaiter InFlight { get; } = new();
 
     /// <summary>
     /// The part of the limit that is reserved for requests that this member has admitted, and that are not answered yet or whose

@@ -4,7 +4,7 @@ namespace Quorate.Server.Api.Tenants;
 /// Counts the unanswered writes that have reserved a part of one limit, so that a request without room can wait for them instead
 /// of being refused. It is not thread-safe.
 /// </summary>
-internal sealed class WritesInFlight
+internal sealed class InFlightWriteWaiter
 {
     private int _count;
     private int _awaited;

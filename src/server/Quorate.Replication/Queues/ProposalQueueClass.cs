@@ -4,7 +4,7 @@ namespace Quorate.Replication.Queues;
 /// Classifies proposals by their origin and cost. Proposals of the same caller and kind enter the log in order, but they do not
 /// wait behind that caller's proposals of another kind.
 /// </summary>
-internal enum ProposalKind
+internal enum ProposalQueueClass
 {
     /// <summary>
     /// A request of the member itself, such as an alarm or a checkpoint of leases, or a change of the membership.

@@ -9,13 +9,13 @@ namespace Quorate.Backup.Stores;
 /// The credentials that the AWS SDK finds. They can be looked up again, because other programs may renew them in the AWS profile
 /// file while a backup runs.
 /// </summary>
-internal sealed class S3Credentials : AWSCredentials
+internal sealed class ReloadableS3Credentials : AWSCredentials
 {
     private volatile AWSCredentials _current;
 
     /// <param name="given">Null to search the variables, the profile, and the role of the host.</param>
     /// <exception cref="BackupException">No credentials were found.</exception>
-    public S3Credentials(AWSCredentials? given)
+    public ReloadableS3Credentials(AWSCredentials? given)
     {
         try
         {
