@@ -10,7 +10,7 @@ public sealed class EtcdResource : ExecutableResource, IResourceWithConnectionSt
     internal EtcdResource(string name, string workingDirectory)
         : base(name, "dotnet", workingDirectory) => ClientEndpoint = new EndpointReference(this, EndpointName);
 
-    /// <summary>The endpoint for gRPC, the JSON gateway and the console.</summary>
+    /// <summary>The member's client endpoint. It serves gRPC, the JSON gateway and the web console.</summary>
     public EndpointReference ClientEndpoint { get; }
 
     /// <summary>The client URL, such as <c>http://localhost:2379</c>.</summary>

@@ -211,7 +211,7 @@ public partial class EtcdClient
         }
         catch (EtcdException)
         {
-            // The check has failed, which is not fatal: the caller goes on repeating its read.
+            // It is still unknown whether the cluster was restored. That is not fatal, because the caller repeats its read.
         }
     }
 

@@ -13,18 +13,18 @@ internal sealed class ProcessWatchdog
     private const string ThreadRemedy = "raise the limit of threads (pids limit, TasksMax, ulimit -u), or that of memory";
 
     /// <summary>
-    /// The interval of the guard's thread. Deadlines are counted in these ticks and not by a clock, so that time in which the
+    /// The interval of the watchdog's thread. Deadlines are counted in these ticks and not by a clock, so that time in which the
     /// process was suspended does not count against them.
     /// </summary>
     private const int TickMilliseconds = 500;
 
     /// <summary>
-    /// How many ticks the log gets to write the fatal error. After that, the guard ends the process without it.
+    /// How many ticks the log gets to write the fatal error. After that, the watchdog ends the process without it.
     /// </summary>
     private const int LogTicks = 5;
 
     /// <summary>
-    /// How many ticks an orderly stop after a failure may take before the guard ends the process. Such a stop may have to ask
+    /// How many ticks an orderly stop after a failure may take before the watchdog ends the process. Such a stop may have to ask
     /// peers and wait for clients.
     /// </summary>
     private const int StopTicks = 60;
@@ -42,7 +42,7 @@ internal sealed class ProcessWatchdog
     /// <summary>Whether the process is one of Quorate's own executables, and not an application that embeds a member.</summary>
     public static bool OwnsProcess { get; set; }
 
-    /// <summary>The guard of this process; null unless a long-running command of our executables has started one.</summary>
+    /// <summary>The watchdog of this process; null unless a long-running command of our executables has started one.</summary>
     public static ProcessWatchdog? Current { get; private set; }
 
     public static void Start(EtcdLog log)
@@ -65,7 +65,7 @@ internal sealed class ProcessWatchdog
 
     /// <summary>
     /// Starts the deadline for the orderly stop after a task has failed. If the process is still running after <c>StopTicks</c>
-    /// and <c>Resume</c> was not called, the guard ends it with a line that names the task.
+    /// and <c>Resume</c> was not called, the watchdog ends it with a line that names the task.
     /// </summary>
     public void ExpectExit(string task)
     {
@@ -114,8 +114,8 @@ internal sealed class ProcessWatchdog
     }
 
     /// <summary>
-    /// The guard's thread, which ends the process when a deadline has passed or the heap stays full. It must neither allocate nor
-    /// wait for another thread, because it has to work when memory has run out or other threads are stuck.
+    /// The watchdog's thread, which ends the process when a deadline has passed or the heap stays full. It must neither allocate
+    /// nor wait for another thread, because it has to work when memory has run out or other threads are stuck.
     /// </summary>
     private void Watch()
     {

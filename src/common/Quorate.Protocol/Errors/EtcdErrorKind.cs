@@ -89,7 +89,10 @@ public enum EtcdErrorKind
     /// <summary>A write is larger than the flag --max-request-bytes allows.</summary>
     RequestIsTooLarge,
 
-    /// <summary>A write is refused, because the member is more than 5,000 entries behind in applying what is committed.</summary>
+    /// <summary>
+    /// A write is refused, because the member has had more than 5,000 committed entries left to apply for an election timeout.
+    /// Retry later, or at another member.
+    /// </summary>
     TooManyRequests,
 
     /// <summary>Authentication cannot be enabled, because there is no user "root".</summary>

@@ -21,8 +21,9 @@ internal sealed class IndexCompaction
     private readonly double? _leastSaving;
 
     /// <summary>
-    /// How many more steps may also pack histories into runs. The limit ensures that the compaction ends even while a client
-    /// keeps adding keys.
+    /// How many more steps may, besides dropping old revisions, move keys from their own <c>KeyHistory</c> objects into the
+    /// compact sorted blocks of the index (packed runs). The limit ensures that the compaction ends even while a client keeps
+    /// adding keys.
     /// </summary>
     private long _packingSteps;
 

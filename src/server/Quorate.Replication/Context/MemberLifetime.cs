@@ -137,7 +137,7 @@ internal sealed class MemberLifetime(bool hasThreads, MemberLogger log, Supervis
         }
         else
         {
-            // Cancel synchronously: no other thread could run the callbacks.
+            // In the simulator the member has no threads, so run the callbacks here and not on the thread pool.
             _ending.Cancel();
         }
     }
