@@ -1,4 +1,4 @@
-using Quorate.Diagnostics.Text;
+using Quorate.Protocol.Text;
 
 namespace Quorate.CommandLine;
 

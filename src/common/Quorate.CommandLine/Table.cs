@@ -1,5 +1,5 @@
 using System.Text;
-using Quorate.Diagnostics.Text;
+using Quorate.Protocol.Text;
 
 namespace Quorate.CommandLine;
 

@@ -1,6 +1,6 @@
 using System.Globalization;
 using Quorate.CommandLine;
-using Quorate.Diagnostics.Text;
+using Quorate.Protocol.Text;
 
 namespace Quorate.Tools;
 

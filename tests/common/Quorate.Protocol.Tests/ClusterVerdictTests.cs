@@ -101,8 +101,8 @@ public sealed class ClusterVerdictTests
     }
 
     [Theory]
-    [InlineData(false, "(the error). Start it")]
-    [InlineData(true, "TLS fails (the error). If it has missed a rotation")]
+    [InlineData(false, @"(the\u001b error). Start it")]
+    [InlineData(true, @"TLS fails (the\u001b error). If it has missed a rotation")]
     public void An_absent_member_is_shown_with_the_last_dial_error_and_is_not_replaced_for_its_TLS(bool isRefused, string text)
     {
         MemberObservation absent = Member('R', 2) with { Condition = MemberCondition.Down };

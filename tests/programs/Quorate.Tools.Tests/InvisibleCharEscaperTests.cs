@@ -2,8 +2,8 @@ using System.Text;
 using System.Text.Json.Nodes;
 using Google.Protobuf;
 using Quorate.CommandLine;
-using Quorate.Diagnostics.Text;
 using Quorate.Etcdctl.Output;
+using Quorate.Protocol.Text;
 
 namespace Quorate.Tools.Tests;
 

@@ -6,7 +6,7 @@ using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
 using Quorate.Diagnostics.Logging;
-using Quorate.Diagnostics.Text;
+using Quorate.Protocol.Text;
 using Quorate.Server.Hosting;
 using Quorate.Server.Operations;
 

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Quorate.Protocol.Text;
 using Quorate.Protocol.Verdicts;
 
 namespace Quorate;
@@ -13,6 +14,12 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
     /// A phrase that the text of a <see cref="ConcernKind.MemoryLow"/> contains if full memory is the cause of the NOSPACE alarm.
     /// </summary>
     internal const string FullMemory = "fill the memory";
+
+    /// <summary>
+    /// What is wrong and what to do. Parts of it come from other hosts, and applications print it, so its invisible characters
+    /// are escaped.
+    /// </summary>
+    public string Text { get; init; } = InvisibleCharEscaper.Lines(Text);
 
     /// <summary>Whether something has failed. The other concerns are advice, and may be intended.</summary>
     public bool IsFault => Kind is not (ConcernKind.LearnerWaits or ConcernKind.EvenVoters or ConcernKind.QuotasDiffer

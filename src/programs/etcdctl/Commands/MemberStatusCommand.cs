@@ -1,8 +1,8 @@
 using System.Globalization;
 using Quorate.Client;
 using Quorate.CommandLine;
-using Quorate.Diagnostics.Text;
 using Quorate.Etcdctl.Output;
+using Quorate.Protocol.Text;
 using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Etcdctl.Commands;

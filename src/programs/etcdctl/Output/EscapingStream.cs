@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Text;
-using Quorate.Diagnostics.Text;
+using Quorate.Protocol.Text;
 
 namespace Quorate.Etcdctl.Output;
 

@@ -1,9 +1,9 @@
 using System.Text;
 using Google.Protobuf;
 using Quorate.CommandLine;
-using Quorate.Diagnostics.Text;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
+using Quorate.Protocol.Text;
 
 namespace Quorate.Etcdctl.Output;
 

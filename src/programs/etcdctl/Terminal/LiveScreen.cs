@@ -1,6 +1,6 @@
 using System.Text;
 using Quorate.CommandLine;
-using Quorate.Diagnostics.Text;
+using Quorate.Protocol.Text;
 
 namespace Quorate.Etcdctl.Terminal;
 

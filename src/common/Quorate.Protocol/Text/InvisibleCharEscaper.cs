@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text;
 
-namespace Quorate.Diagnostics.Text;
+namespace Quorate.Protocol.Text;
 
 /// <summary>
 /// Escapes characters that a reader cannot see, but that can control a terminal, reverse the direction of a line, or make two
