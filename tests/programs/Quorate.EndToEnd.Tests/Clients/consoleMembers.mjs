@@ -75,7 +75,7 @@ export async function joinLine() {
  */
 export async function replace(old, name, url, state, flag) {
   const names = async () =>
-    (await call('/v3/cluster/member/list', {})).members
+    (await call('/v3/cluster/member/list', { linearizable: true })).members
       .map((each) => each.name)
       .filter(Boolean)
       .sort();
