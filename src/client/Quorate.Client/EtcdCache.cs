@@ -260,7 +260,7 @@ public class EtcdCache : IAsyncDisposable
         WatchOptions options = new() { StartRevision = Current.Revision + (isAlone ? 1 : 0) };
         using var reader = new WatchReader(Client, EtcdClient.ToRequest(_range, options), ending.Token)
         {
-            Group = isAlone ? new object() : null,
+            Group = isAlone ? StreamGroup.Isolated() : StreamGroup.Settled,
             Purpose = WatchPurpose.Cache,
             EndsAfterInterruption = true,
             Interrupted = Interrupt,

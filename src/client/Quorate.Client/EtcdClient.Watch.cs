@@ -102,7 +102,7 @@ public partial class EtcdClient
         using var reader = new WatchReader(this, ToRequest(range, options), cancellation)
         {
             Purpose = follows ? WatchPurpose.Lock : WatchPurpose.Events,
-            Group = !follows && options.StartRevision > 0 ? WatchSubscription.CatchingUp : null,
+            Group = !follows && options.StartRevision > 0 ? StreamGroup.CatchingUp : StreamGroup.Settled,
             StartLimit = follows ? null : StartLimit,
             Continuity = follows ? null : new WatchResumeCheck(this, range),
             EndsAfterInterruption = follows,

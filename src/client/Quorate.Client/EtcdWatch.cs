@@ -24,7 +24,7 @@ public class EtcdWatch : IAsyncEnumerable<WatchBatch>, IAsyncDisposable
         _reader = new WatchReader(client, EtcdClient.ToRequest(range, options), _closing.Token)
         {
             Purpose = WatchPurpose.Events,
-            Group = present is null && options.StartRevision > 0 ? WatchSubscription.CatchingUp : null,
+            Group = present is null && options.StartRevision > 0 ? StreamGroup.CatchingUp : StreamGroup.Settled,
             Continuity = new WatchResumeCheck(client, range),
             StartLimit = client.StartLimit,
             ReportsCreation = true,

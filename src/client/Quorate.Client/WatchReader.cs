@@ -74,8 +74,7 @@ internal sealed class WatchReader : IDisposable
     /// </summary>
     public WatchPurpose? Purpose { get; init; }
 
-    /// <inheritdoc cref="WatchSubscription.Group"/>
-    public object? Group { get; set; }
+    public StreamGroup Group { get; set; } = StreamGroup.Settled;
 
     /// <summary>The time limit for the start of the watch; null for no limit.</summary>
     public TimeSpan? StartLimit { get; init; }
@@ -160,7 +159,7 @@ internal sealed class WatchReader : IDisposable
                     // fallen behind (group CatchingUp), treat that as an interruption: behind a load balancer, the new stream may
                     // reach a restored cluster.
                     Close();
-                    if (EndsAfterInterruption && Group == WatchSubscription.CatchingUp)
+                    if (EndsAfterInterruption && Group == StreamGroup.CatchingUp)
                     {
                         Interrupt(refusal: null);
                     }
@@ -239,7 +238,7 @@ internal sealed class WatchReader : IDisposable
         request.StartRevision = _next;
         _subscription = Purpose is not { } purpose ? null : new WatchSubscription(_client.Watches, route, purpose, _failures)
         {
-            Group = route.Connection.ChoosesWatchIds ? new object() : Group,
+            Group = route.Connection.ChoosesWatchIds ? StreamGroup.Isolated() : Group,
             IsWaiting = !ReportsCreation,
             WasDisplaced = wasDisplaced,
         };
@@ -491,6 +490,6 @@ internal sealed class WatchReader : IDisposable
         }
 
         _stream?.Dispose();
-        (Group, _stream, _subscription) = (_subscription is null ? Group : _subscription.Group, null, null);
+        (Group, _stream, _subscription) = (_subscription?.Group ?? Group, null, null);
     }
 }

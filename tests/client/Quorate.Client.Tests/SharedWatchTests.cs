@@ -85,6 +85,33 @@ public sealed class SharedWatchTests : MemberTests
     }
 
     [Fact]
+    public async Task Readers_that_fall_behind_in_turn_get_no_more_streams_than_may_be_paused()
+    {
+        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 96_000 });
+        await using EtcdWatch sibling = await client.StartWatchAsync("other");
+        for (int number = 0; number < 10; number++)
+        {
+            // The second event fills the watch's share of the limit, so the third makes it leave its stream.
+            EtcdWatch slow = await client.StartWatchAsync($"{number}");
+            List<long> written = [];
+            while (written.Count < 3)
+            {
+                written.Add(await Etcd.PutAsync($"{number}", new byte[1000]));
+            }
+
+            await Eventually.HoldsAsync(() => Server.WatcherCount == 1 + number);
+            IAsyncEnumerator<WatchBatch> batches = slow.GetAsyncEnumerator();
+            foreach (long revision in written)
+            {
+                Assert.Equal(revision, await batches.MoveNextAsync() ? batches.Current.Revision : 0);
+            }
+        }
+
+        // One stream has the settled watch, one may be paused, and the other nine watches catch up on the third.
+        Assert.Equal((3, 11), (_streams.Count, Server.WatcherCount));
+    }
+
+    [Fact]
     public async Task Watches_with_a_start_revision_share_one_stream()
     {
         await using var client = new EtcdClient(Counted);

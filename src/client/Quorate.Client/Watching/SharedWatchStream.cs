@@ -55,7 +55,7 @@ internal sealed class SharedWatchStream
 
     /// <param name="first">The subscription for which the stream is opened. The caller adds it.</param>
     /// <param name="retired">Called once, when the stream accepts no more watches.</param>
-    public SharedWatchStream(WatchStreamPool streams, WatchSubscription first, object? group, Action retired)
+    public SharedWatchStream(WatchStreamPool streams, WatchSubscription first, StreamGroup group, Action retired)
     {
         (_streams, _route, _failures, Group, _retired) = (streams, first.Route, first.Failures, group, retired);
         _creations = new WatchCreateQueue(Send, Answer);
@@ -70,8 +70,7 @@ internal sealed class SharedWatchStream
         _ = Task.Run(RunAsync);
     }
 
-    /// <inheritdoc cref="WatchSubscription.Group"/>
-    public object? Group { get; }
+    public StreamGroup Group { get; }
 
     public int Count { get; private set; }
 
@@ -222,9 +221,9 @@ internal sealed class SharedWatchStream
         _progress.Note(response, watch, _confirmations);
         if (watch?.Owner is { IsFull: true, Purpose: WatchPurpose.Events } slow && response.Events.Count > 0)
         {
-            // This watch's reader is too slow, so move it to a stream of its own, which can be paused. Watches of caches and
-            // locks are not moved, because their owners would have to read their state again.
-            slow.Lose(watch, nextGroup: new object());
+            // This watch's reader is too slow, so let it catch up on another stream. Watches of caches and locks are not
+            // moved, because their owners would have to read their state again.
+            slow.Lose(watch, nextGroup: StreamGroup.CatchingUp);
         }
 
         watch?.Owner?.Receive(watch, response);
@@ -236,11 +235,11 @@ internal sealed class SharedWatchStream
         if (_awaitsReport && response is { Canceled: false, Events.Count: 0 })
         {
             (_failures, _awaitsReport, IsOverdue) = (IsOverdue ? _failures : 0, false, false);
-            if (Group is not null)
+            if (Group != StreamGroup.Settled)
             {
-                // A stream with a group carries watches that may be behind. The member reports progress, so they have caught up
-                // and can move to a stream without a group. If the member sends a separate report for each watch, each
-                // subscription knows its own position already, so 0 is passed as the revision reached.
+                // The member reports progress, so this stream's watches have caught up and can settle. If the member sends a
+                // separate report for each watch, each subscription knows its own position already, so 0 is passed as the
+                // revision reached.
                 _confirmed.Values.ToList().ForEach(caughtUp => caughtUp.Owner?.Settle(
                     response.WatchId == AllWatches ? _progress.ReachedBy(caughtUp)?.Revision : 0, _revision));
             }
@@ -255,7 +254,7 @@ internal sealed class SharedWatchStream
             // order, and ends a whole stream when one short queue overflows. So give each watch a stream of its own from now on.
             _route.Connection.ChoosesWatchIds = true;
             Retire();
-            _creations.Pending.ToList().ForEach(other => other.Owner?.Lose(other, nextGroup: new object()));
+            _creations.Pending.ToList().ForEach(other => other.Owner?.Lose(other, nextGroup: StreamGroup.Isolated()));
         }
 
         if (!response.Canceled && watch.Owner is null)
@@ -407,8 +406,8 @@ internal sealed class SharedWatchStream
 
             // An error about a message that is too large does not say which watch it was for. So spread the watches over several
             // new streams, and repeat that at each failure, until the culprit is alone on its stream and only it fails.
-            object[]? groups = _added > 1 && failure?.Is(ErrorTraits.TooLarge) == true
-                ? [.. Enumerable.Range(0, SearchGroups).Select(_ => new object())] : null;
+            StreamGroup[]? groups = _added > 1 && failure?.Is(ErrorTraits.TooLarge) == true
+                ? [.. Enumerable.Range(0, SearchGroups).Select(_ => StreamGroup.Isolated())] : null;
             ServerSideWatch[] watches = [.. _confirmed.Values, .. _creations.Pending];
             for (int index = 0; index < watches.Length; index++)
             {

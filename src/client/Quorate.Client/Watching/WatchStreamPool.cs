@@ -64,7 +64,7 @@ internal sealed class WatchStreamPool(ClusterConnection cluster)
     }, CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
 
     /// <summary>Returns the stream for a subscription, and opens it if necessary. The caller holds the lock.</summary>
-    public SharedWatchStream StreamFor(WatchSubscription watch, object? group, CallOptions options)
+    public SharedWatchStream StreamFor(WatchSubscription watch, StreamGroup group, CallOptions options)
     {
         string headers = string.Join('\n', (options.Headers ?? Metadata.Empty)
             .Select(header => $"{header.Key}:{(header.IsBinary ? Convert.ToHexString(header.ValueBytes) : header.Value)}"));
@@ -73,7 +73,7 @@ internal sealed class WatchStreamPool(ClusterConnection cluster)
         // can be paused. That is better than cancelling the watch, after which etcd still sends up to 1,000 revisions. Only a
         // watch that was moved to CatchingUp because its reader is slow gets such a stream, because a proxy such as nginx needs a
         // connection for each stream.
-        for (int index = watch.WasDisplaced && group == WatchSubscription.CatchingUp ? -Memory.MaxPauses : 0; ; index++)
+        for (int index = watch.WasDisplaced && group == StreamGroup.CatchingUp ? -Memory.MaxPauses : 0; ; index++)
         {
             var key = new Key(watch.Route.Connection, watch.Purpose, group, index, headers, options.Credentials,
                 options.Deadline);
@@ -89,6 +89,6 @@ internal sealed class WatchStreamPool(ClusterConnection cluster)
         }
     }
 
-    private sealed record Key(MemberConnection Connection, WatchPurpose Purpose, object? Group, int Index, string Headers,
+    private sealed record Key(MemberConnection Connection, WatchPurpose Purpose, StreamGroup Group, int Index, string Headers,
         CallCredentials? Credentials, DateTime? Deadline);
 }

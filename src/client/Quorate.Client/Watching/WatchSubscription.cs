@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Grpc.Core.Interceptors;
 using Quorate.Protocol;
+using static Quorate.Client.Watching.StreamGroup;
 using Metadata = Grpc.Core.Metadata;
 
 namespace Quorate.Client.Watching;
@@ -51,24 +52,13 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     private bool _hasEnded;
     private bool _isDrained;
 
-    /// <summary>
-    /// The <see cref="Group"/> that is shared by watches that start at a given revision or have fallen behind, and so may have
-    /// old events to fetch.
-    /// </summary>
-    public static object CatchingUp { get; } = new();
-
     public WatchEndpointAndToken Route => route;
 
     public WatchPurpose Purpose => purpose;
 
     public int Failures => failures;
 
-    /// <summary>
-    /// A watch shares a stream only with watches that have the same object here. It is null for ordinary watches that are up to
-    /// date ("settled"). Other groups keep watches apart from those: <c>CatchingUp</c> for watches with old events to fetch, and
-    /// new objects to isolate watches, such as one with a slow reader or those at etcd's proxy.
-    /// </summary>
-    public object? Group { get; set; }
+    public required StreamGroup Group { get; set; }
 
     /// <summary>
     /// Whether the client has ended the subscription in order to move the watch to another stream. The reader then reopens the
@@ -96,16 +86,15 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
 
     /// <summary>
     /// Whether the unread responses exceed a sixteenth of the memory that all watches share. The reader then counts as slow, and
-    /// its watch may be moved to a stream of its own or paused.
+    /// its watch may be moved to another stream or paused.
     /// </summary>
     public bool IsFull => UnreadBytes > streams.Memory.CommonBytes / BufferDivisor;
 
     /// <summary>
-    /// Whether the client should stop reading the stream until this watch's reader has taken more. A watch with a <c>Group</c>,
-    /// such as one that is catching up, gets a much smaller buffer, because its HTTP/2 window already holds the data that
-    /// follows.
+    /// Whether the client should stop reading the stream until this watch's reader has taken more. A watch that is not settled
+    /// gets a much smaller buffer, because its HTTP/2 window already holds the data that follows.
     /// </summary>
-    public bool NeedsPause => Group is null ? IsFull : UnreadBytes > streams.Memory.CommonBytes / 1024;
+    public bool NeedsPause => Group == Settled ? IsFull : UnreadBytes > streams.Memory.CommonBytes / 1024;
 
     /// <summary>
     /// The highest revision in the headers of the member's confirmations of this watch; 0 before the first one. A progress report
@@ -285,19 +274,18 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
         if (reached is not null && UnreadBytes == 0 && (_hasEvents || WasDisplaced || Group != CatchingUp) && _successor is null)
         {
             long start = Math.Max(_next.Now, reached.Value);
-            Move(streams.StreamFor(this, group: null, _options), Group == CatchingUp ? Math.Min(start, revision) : start);
+            Move(streams.StreamFor(this, Settled, _options), Group == CatchingUp ? Math.Min(start, revision) : start);
         }
     }
 
     /// <summary>
     /// Restarts a watch that waits for a future revision at the member's current one, because the member sends no progress
-    /// reports on a stream with such a watch. Events before the requested revision are filtered out. Watches in a group other
-    /// than <c>CatchingUp</c> are left alone: such a group may serve to find which watch got an oversized message, and the
-    /// current revision may be the oversized one.
+    /// reports on a stream with such a watch. Events before the requested revision are filtered out. Isolated watches are left
+    /// alone: their group may serve to find which watch got an oversized message, and that may be the current revision.
     /// </summary>
     public void Rewind(ServerSideWatch watch, long revision)
     {
-        if (revision > 0 && watch.Start > revision && (Group is null || Group == CatchingUp) && _successor is null)
+        if (revision > 0 && watch.Start > revision && (Group == Settled || Group == CatchingUp) && _successor is null)
         {
             Move(watch.Stream, revision);
         }
@@ -307,7 +295,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     /// Takes a watch off its stream, and abandons any move in progress. If it is the current watch, and not the successor created
     /// for a move, the subscription ends once the reader has taken the queued responses.
     /// </summary>
-    public void Lose(ServerSideWatch? watch, RpcException? failure = null, object? nextGroup = null)
+    public void Lose(ServerSideWatch? watch, RpcException? failure = null, StreamGroup? nextGroup = null)
     {
         if (_successor is { IsRemoved: false })
         {
