@@ -21,11 +21,6 @@ internal sealed class ClusterRequestHandler(IMember member, IPeerHandler handler
 {
     public async Task GetMembersAsync(HttpContext context)
     {
-        if (!await IsVerbAsync(context, "GET"))
-        {
-            return;
-        }
-
         senders.SetClusterId(context);
         if (SenderOf(context) is var asker and not 0)
         {
@@ -93,11 +88,6 @@ internal sealed class ClusterRequestHandler(IMember member, IPeerHandler handler
 
     public async Task PromoteAsync(HttpContext context, string id)
     {
-        if (!await IsVerbAsync(context, "POST"))
-        {
-            return;
-        }
-
         senders.SetClusterId(context);
         if (!ulong.TryParse(id, NumberStyles.None, CultureInfo.InvariantCulture, out ulong learner))
         {
@@ -133,11 +123,6 @@ internal sealed class ClusterRequestHandler(IMember member, IPeerHandler handler
 
     public async Task DowngradeEnabledAsync(HttpContext context)
     {
-        if (!await IsVerbAsync(context, "GET"))
-        {
-            return;
-        }
-
         senders.SetClusterId(context);
         try
         {
@@ -153,11 +138,6 @@ internal sealed class ClusterRequestHandler(IMember member, IPeerHandler handler
 
     public async Task HashAsync(HttpContext context)
     {
-        if (!await IsVerbAsync(context, "GET"))
-        {
-            return;
-        }
-
         string? cluster = context.Request.Headers[PeerHeaders.ClusterId].FirstOrDefault();
         if ((!string.IsNullOrEmpty(cluster) && cluster != transport.Identity.ClusterId.ToString("x"))
             || Lineage.Differ(Lineage.Parse(context.Request.Headers[PeerHeaders.Lineage]), handler.Lineage))

@@ -57,14 +57,19 @@ internal sealed class LeaseHandler(IMember member)
 
     private static async Task ServeAsync(HttpContext context, int notLeaderStatus, Func<byte[], Task> respond)
     {
-        if (await ReadLeaseBodyAsync(context) is not { } body)
+        if (context.Request.Method != "POST")
         {
+            await ErrorAsync(context, 405, "Method Not Allowed");
             return;
         }
 
         try
         {
-            await respond(body);
+            await respond(await ReadBodyAsync(context, MaxSmallBody));
+        }
+        catch (BadHttpRequestException)
+        {
+            await ErrorAsync(context, 413, "request body too large");
         }
         catch (InvalidProtocolBufferException)
         {
@@ -78,26 +83,6 @@ internal sealed class LeaseHandler(IMember member)
         {
             await ErrorAsync(context, 408, "waiting for node to catch up its applied index has timed out");
         }
-    }
-
-    private static async Task<byte[]?> ReadLeaseBodyAsync(HttpContext context)
-    {
-        if (context.Request.Method != "POST")
-        {
-            await ErrorAsync(context, 405, "Method Not Allowed");
-            return null;
-        }
-
-        try
-        {
-            return await ReadBodyAsync(context, MaxSmallBody);
-        }
-        catch (BadHttpRequestException)
-        {
-            await ErrorAsync(context, 413, "request body too large");
-        }
-
-        return null;
     }
 
     private static Task WriteProtobufAsync(HttpContext context, IMessage message) =>

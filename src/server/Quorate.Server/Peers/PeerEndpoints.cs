@@ -64,21 +64,21 @@ public sealed class PeerEndpoints
 
         return path switch
         {
-            "/raft" => _raft.PostMessageAsync(context),
-            "/raft/snapshot" or PagesPath or FinishPath => _snapshots.PostSnapshotAsync(context),
+            "/raft" => OnlyAsync("POST", context, _raft.PostMessageAsync),
+            "/raft/snapshot" or PagesPath or FinishPath => OnlyAsync("POST", context, _snapshots.PostSnapshotAsync),
             "/raft/probing" => ProbeAsync(context),
-            DatabaseRequestPath => _snapshots.SendDatabaseAsync(context),
-            "/members" => _cluster.GetMembersAsync(context),
-            "/version" => GetVersionAsync(context),
+            DatabaseRequestPath => OnlyAsync("POST", context, _snapshots.SendDatabaseAsync),
+            "/members" => OnlyAsync("GET", context, _cluster.GetMembersAsync),
+            "/version" => OnlyAsync("GET", context, GetVersionAsync),
             "/leases" => _leases.RenewLeaseAsync(context),
             RenewalBatch.Path => _leases.RenewLeasesAsync(context),
             "/leases/internal" => _leases.LeaseTimeToLiveAsync(context),
-            "/downgrade/enabled" => _cluster.DowngradeEnabledAsync(context),
-            "/members/hashkv" => _cluster.HashAsync(context),
+            "/downgrade/enabled" => OnlyAsync("GET", context, _cluster.DowngradeEnabledAsync),
+            "/members/hashkv" => OnlyAsync("GET", context, _cluster.HashAsync),
             _ when path.StartsWith("/raft/stream/", StringComparison.Ordinal) =>
-                _raft.StreamAsync(context, path["/raft/stream/".Length..]),
+                OnlyAsync("GET", context, _ => _raft.StreamAsync(context, path["/raft/stream/".Length..])),
             _ when path.StartsWith("/members/promote/", StringComparison.Ordinal) =>
-                _cluster.PromoteAsync(context, path["/members/promote/".Length..]),
+                OnlyAsync("POST", context, _ => _cluster.PromoteAsync(context, path["/members/promote/".Length..])),
             _ => ErrorAsync(context, 404, "404 page not found"),
         };
     }
@@ -100,6 +100,17 @@ public sealed class PeerEndpoints
         return Encoding.UTF8.GetBytes(json);
     }
 
+    private static Task OnlyAsync(string method, HttpContext context, RequestDelegate handle)
+    {
+        if (context.Request.Method == method)
+        {
+            return handle(context);
+        }
+
+        context.Response.Headers.Allow = method;
+        return ErrorAsync(context, 405, "Method Not Allowed");
+    }
+
     private async Task ProbeAsync(HttpContext context)
     {
         string now = _transport.Time.GetUtcNow().ToString("yyyy-MM-dd'T'HH:mm:ss.fffffff'00Z'", CultureInfo.InvariantCulture);
@@ -109,10 +120,7 @@ public sealed class PeerEndpoints
 
     private async Task GetVersionAsync(HttpContext context)
     {
-        if (await IsVerbAsync(context, "GET"))
-        {
-            context.Response.ContentType = "application/json";
-            await context.Response.Body.WriteAsync(VersionJson(_member), context.RequestAborted);
-        }
+        context.Response.ContentType = "application/json";
+        await context.Response.Body.WriteAsync(VersionJson(_member), context.RequestAborted);
     }
 }

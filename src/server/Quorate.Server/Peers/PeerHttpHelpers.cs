@@ -23,18 +23,6 @@ internal static class PeerHttpHelpers
         return ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id) ? id : 0;
     }
 
-    public static async Task<bool> IsVerbAsync(HttpContext context, string verb)
-    {
-        if (context.Request.Method == verb)
-        {
-            return true;
-        }
-
-        context.Response.Headers.Allow = verb;
-        await ErrorAsync(context, 405, "Method Not Allowed");
-        return false;
-    }
-
     public static async Task<byte[]> ReadBodyAsync(HttpContext context, long limit)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } size)

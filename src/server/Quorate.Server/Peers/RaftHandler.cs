@@ -16,7 +16,7 @@ internal sealed class RaftHandler(IPeerHandler handler, PeerTransport transport,
 {
     public async Task PostMessageAsync(HttpContext context)
     {
-        if (!await IsVerbAsync(context, "POST") || !await senders.IsCompatibleAsync(context))
+        if (!await senders.IsCompatibleAsync(context))
         {
             return;
         }
@@ -48,11 +48,6 @@ internal sealed class RaftHandler(IPeerHandler handler, PeerTransport transport,
 
     public async Task StreamAsync(HttpContext context, string path)
     {
-        if (!await IsVerbAsync(context, "GET"))
-        {
-            return;
-        }
-
         context.Response.Headers[PeerHeaders.ServerVersion] = transport.Identity.Version;
         if (!await senders.IsCompatibleAsync(context))
         {

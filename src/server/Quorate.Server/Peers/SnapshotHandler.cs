@@ -24,7 +24,7 @@ internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, Peer
 
     public async Task PostSnapshotAsync(HttpContext context)
     {
-        if (!await IsVerbAsync(context, "POST") || !await senders.IsCompatibleAsync(context))
+        if (!await senders.IsCompatibleAsync(context))
         {
             return;
         }
@@ -224,11 +224,6 @@ internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, Peer
     /// </summary>
     public async Task SendDatabaseAsync(HttpContext context)
     {
-        if (!await IsVerbAsync(context, "POST"))
-        {
-            return;
-        }
-
         senders.SetClusterId(context);
         string token = context.Request.Headers[PeerHeaders.DatabaseToken].ToString();
         if (context.Request.Headers[PeerHeaders.ClusterId] != transport.Identity.ClusterId.ToString("x"))
