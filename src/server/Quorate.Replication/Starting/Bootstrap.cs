@@ -43,16 +43,15 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         if (options.Enrolled is { } enrolled)
         {
             _checks.WarnOfLowerQuota([enrolled]);
-            return Join(snapshots, enrolled, enrolled.Members.First(member => member.PeerUrls.Intersect(options.PeerUrls).Any()));
+            ClusterMember own = enrolled.Members.First(member => member.PeerUrls.Intersect(options.PeerUrls).Any());
+            return Create(snapshots, enrolled, own).Joining(enrolled);
         }
 
-        if (options.JoinsExisting)
-        {
-            RemoteCluster remote = await _checks.FindClusterAsync(cancellation).ConfigureAwait(false);
-            return Join(snapshots, remote, remote.Members.Single(member => member.Name == options.Name));
-        }
-
-        return FormCluster(snapshots, await _checks.CheckNewClusterAsync(cancellation).ConfigureAwait(false));
+        // All members of a new cluster write the same first entries, without communicating. A member that joins a running cluster
+        // only stores its ids, and the leader sends the log or a snapshot.
+        RemoteCluster cluster = await _checks.ChooseClusterAsync(cancellation).ConfigureAwait(false);
+        BootstrapResult created = Create(snapshots, cluster, cluster.Members.Single(member => member.Name == options.Name));
+        return options.JoinsExisting ? created.Joining(cluster) : created.Forming(cluster.Members);
     }
 
     /// <summary>
@@ -84,36 +83,24 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         }
     }
 
-    /// <summary>Forms a new cluster: all its members write the same first entries, without communicating.</summary>
-    private BootstrapResult FormCluster(SnapshotFiles snapshots, IReadOnlyList<ClusterMember> members)
-    {
-        ClusterMember own = members.Single(member => member.Name == options.Name);
-        ulong clusterId = MemberIds.OfCluster(members.Select(member => member.Id));
-        return Create(snapshots, own, clusterId, Lineage.Founded).Forming(members);
-    }
-
-    /// <summary>Joins a running cluster. The member only stores its ids; the leader sends the log or a snapshot.</summary>
-    private BootstrapResult Join(SnapshotFiles snapshots, RemoteCluster remote, ClusterMember own) =>
-        Create(snapshots, own, remote.ClusterId, remote.Lineage).Joining(remote);
-
     /// <summary>
     /// Creates the files of a new member. The lineage is stored before the log is created, because a directory with a log counts
     /// as an existing member, and a crash in between must not leave one without its lineage.
     /// </summary>
-    private BootstrapResult Create(SnapshotFiles snapshots, ClusterMember own, ulong clusterId, Lineage? lineage)
+    private BootstrapResult Create(SnapshotFiles snapshots, RemoteCluster cluster, ClusterMember own)
     {
         Backend backend = _database.OpenFirst();
-        _lineage.Write(lineage);
+        _lineage.Write(cluster.Lineage);
         WriteAheadLog wal = WriteAheadLog.Create(_files, options.LogDirectory,
-            new Metadata { NodeID = own.Id, ClusterID = clusterId }.ToByteArray(), options.UnsafeNoSync);
+            new Metadata { NodeID = own.Id, ClusterID = cluster.ClusterId }.ToByteArray(), options.UnsafeNoSync);
         log.LocalId = own.HexId;
-        log.ClusterId = clusterId.ToString("x");
+        log.ClusterId = cluster.ClusterId.ToString("x");
         log.Info("starting local member", log.Local, log.Cluster);
         return new BootstrapResult
         {
             Id = own.Id,
             Backend = backend,
-            Cluster = new ClusterStore(clusterId, backend, options.MaxLearners),
+            Cluster = new ClusterStore(cluster.ClusterId, backend, options.MaxLearners),
             Wal = wal,
             Snapshots = snapshots,
             Lineage = new LocalLineage(_lineage),

@@ -1,4 +1,5 @@
 using Quorate.Replication.Context;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
@@ -14,8 +15,12 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
     private static readonly TimeSpan s_queryTimeout = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_joinTimeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>Returns the members of the new cluster that the flags describe.</summary>
-    public async Task<IReadOnlyList<ClusterMember>> CheckNewClusterAsync(CancellationToken cancellation)
+    /// <summary>Returns the cluster that the flags tell this member to form or to join.</summary>
+    public Task<RemoteCluster> ChooseClusterAsync(CancellationToken cancellation) =>
+        options.JoinsExisting ? FindClusterAsync(cancellation) : CheckNewClusterAsync(cancellation);
+
+    /// <summary>Returns the new cluster that the flags describe.</summary>
+    private async Task<RemoteCluster> CheckNewClusterAsync(CancellationToken cancellation)
     {
         await _initial.CheckAdvertisedAsync(options.Name, options.PeerUrls, options.ResolveUrl, cancellation)
             .ConfigureAwait(false);
@@ -42,11 +47,11 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
             }
         }
 
-        return members;
+        return new RemoteCluster(clusterId, members) { Lineage = Lineage.Founded };
     }
 
     /// <summary>Returns the running cluster that the flags describe, with the ids of its members.</summary>
-    public async Task<RemoteCluster> FindClusterAsync(CancellationToken cancellation)
+    private async Task<RemoteCluster> FindClusterAsync(CancellationToken cancellation)
     {
         _initial.UrlsOf(options.Name);
         _initial.CheckDuplicates();

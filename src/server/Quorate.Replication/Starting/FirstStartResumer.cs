@@ -28,13 +28,19 @@ internal sealed class FirstStartResumer(MemberOptions options, MemberLogger log,
             {
                 // With --join, the member was either founding a cluster of one, whose cluster id derives from the member's id, or
                 // joining as a learner. A learner has nothing to finish: its cluster lists it, so the leader will contact it.
-                return start.Cluster.View.ClusterId != MemberIds.OfCluster([start.Id]) ? start : ResumeForming(start,
+                return start.Cluster.View.ClusterId != MemberIds.OfCluster([start.Id]) ? start : start.Forming(
                     [new ClusterMember(start.Id, [.. options.PeerUrls.Order(StringComparer.Ordinal)], options.Name, [], false)]);
             }
 
-            return options.JoinsExisting
-                ? ResumeJoining(start, await checks.FindClusterAsync(cancellation).ConfigureAwait(false))
-                : ResumeForming(start, await checks.CheckNewClusterAsync(cancellation).ConfigureAwait(false));
+            RemoteCluster cluster = await checks.ChooseClusterAsync(cancellation).ConfigureAwait(false);
+            ulong id = cluster.Members.Single(member => member.Name == options.Name).Id;
+            if ((id, cluster.ClusterId) != (start.Id, start.Cluster.View.ClusterId))
+            {
+                throw new BootstrapException($"the log is of member {start.Id:x} of cluster {start.Cluster.View.ClusterId:x}, "
+                    + $"the settings are of {id:x} of {cluster.ClusterId:x}");
+            }
+
+            return options.JoinsExisting ? start.Joining(cluster) : start.Forming(cluster.Members);
         }
         catch (BootstrapException error)
         {
@@ -50,24 +56,5 @@ internal sealed class FirstStartResumer(MemberOptions options, MemberLogger log,
             start.Backend.Dispose();
             throw;
         }
-    }
-
-    private BootstrapResult ResumeForming(BootstrapResult start, IReadOnlyList<ClusterMember> members) =>
-        ExpectSame(start, members, MemberIds.OfCluster(members.Select(member => member.Id))).Forming(members);
-
-    private BootstrapResult ResumeJoining(BootstrapResult start, RemoteCluster remote) =>
-        ExpectSame(start, remote.Members, remote.ClusterId).Joining(remote);
-
-    private BootstrapResult ExpectSame(BootstrapResult start, IReadOnlyList<ClusterMember> members, ulong clusterId)
-    {
-        ulong id = members.Single(member => member.Name == options.Name).Id;
-        if ((id, clusterId) != (start.Id, start.Cluster.View.ClusterId))
-        {
-            throw new BootstrapException(
-                $"the log is of member {start.Id:x} of cluster {start.Cluster.View.ClusterId:x}, "
-                + $"the settings are of {id:x} of {clusterId:x}");
-        }
-
-        return start;
     }
 }
