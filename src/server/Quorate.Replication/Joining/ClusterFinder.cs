@@ -98,7 +98,7 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
         {
             MemberListing listing =
                 await network.ListAsync(chosen.Endpoint, isLinearizable: true, s_timeout, cancellation).ConfigureAwait(false);
-            return _last = listing.ClusterId == chosen.ClusterId ? listing
+            return _last = listing.ClusterId == chosen.ClusterId ? listing with { Responders = answers }
                 : throw NoQuorum($"{chosen.Endpoint} has changed its cluster");
         }
         catch (EtcdException error)
@@ -124,7 +124,7 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
 
         ClusterMember[] voters = [.. listing.Members.Where(member => !member.IsLearner)];
         RemoteCluster?[] answers =
-            await Task.WhenAll(voters.Select(voter => AskPeerAsync(voter, cancellation))).ConfigureAwait(false);
+            await Task.WhenAll(voters.Select(voter => transport.AskAsync(voter.PeerUrls, cancellation))).ConfigureAwait(false);
         List<(ClusterMember Voter, RemoteCluster Answer)> agreeing = [];
         List<string> faults = [];
         CheckOneLineage([.. voters.Zip(answers).Where(each => each.Second?.ClusterId == listing.ClusterId)
@@ -164,10 +164,6 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
                     ? $"{MemberSettingsCheck.Loopback}: restart the voters with --join and without URLs on localhost"
                     : "check the firewall and this member's --peer-* certificates", mayLackQuorum: true);
     }
-
-    /// <summary>Returns what answers at the peer URLs of a member; null if no running member does.</summary>
-    public Task<RemoteCluster?> AskPeerAsync(ClusterMember member, CancellationToken cancellation) =>
-        transport.AskAsync(member.PeerUrls, cancellation);
 
     /// <summary>
     /// Asks a member for the minor version of its cluster, and returns the member's own version if that of the cluster is not

@@ -192,7 +192,8 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
 
     private async Task<MemberOptions> WaitForIdAsync(CancellationToken cancellation)
     {
-        var registration = new LearnerRegistration(settings, _options, network, _directory!, _log) { SpentId = SpentId };
+        var registration =
+            new LearnerRegistration(settings, _options, network, transport, _finder, _directory!, _log) { SpentId = SpentId };
         MemberOptions? start = null;
         _log.Info("this member has no data; looking for its cluster", ("join", settings.Urls));
         SetState(obstacle: null, takesRequests: true);
@@ -237,7 +238,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         {
             SetState($"is joining cluster {answers[0].ClusterId:x}", takesRequests: false);
             await _finder.CheckOneClusterAsync(answers, cancellation).ConfigureAwait(false);
-            return await registration.StepAsync(_finder, answers, cancellation).ConfigureAwait(false);
+            return await registration.StepAsync(answers, cancellation).ConfigureAwait(false);
         }
 
         if ((new MemberSettingsCheck(settings, _options, network).FindProblem(failures.Select(each => each.Endpoint), [])

@@ -24,7 +24,7 @@ namespace Quorate.Replication.Joining;
 /// </para>
 /// </remarks>
 internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions options, IJoinNetwork network,
-    EmptyDirectoryWatcher directory, MemberLogger log)
+    IPeerTransport transport, ClusterFinder finder, EmptyDirectoryWatcher directory, MemberLogger log)
 {
     private const string WaitsForCall = "waiting for the cluster to reach this member at its peer URL";
     private const string Remedy = "correct --initial-advertise-peer-urls, DNS, the firewall or the peer certificates";
@@ -39,7 +39,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
 
     private readonly MemberSettingsCheck _preflight = new(settings, options, network);
     private readonly OwnLearnerTracker _claim = new(options);
-    private readonly SpareOfferSender? _candidacy = settings.Voters > 0 ? new(settings, options, network) : null;
+    private readonly SpareOfferSender? _candidacy = settings.Voters > 0 ? new(settings, options, network, transport) : null;
 
     /// <summary>
     /// Whether this process has found a former id at its own peer URLs, and has begun to remove it. Another member with this
@@ -64,15 +64,15 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     /// has to wait.
     /// </summary>
     /// <param name="answers">The lists of all members that have responded, read without a quorum.</param>
-    public async Task<MemberOptions?> StepAsync(ClusterFinder finder, List<MemberListing> answers, CancellationToken cancellation)
+    public async Task<MemberOptions?> StepAsync(List<MemberListing> answers, CancellationToken cancellation)
     {
-        if (await TryCompletePairAsync(finder, answers, cancellation).ConfigureAwait(false) is { } start)
+        if (await TryCompletePairAsync(answers, cancellation).ConfigureAwait(false) is { } start)
         {
             return start;
         }
 
         MemberListing listing = await finder.ListAsync(answers, cancellation).ConfigureAwait(false);
-        if (await TryWithdrawAsync(finder, listing, cancellation).ConfigureAwait(false))
+        if (await TryWithdrawAsync(listing, cancellation).ConfigureAwait(false))
         {
             return null;
         }
@@ -86,11 +86,11 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         bool isUnused = own is { IsLearner: true, IsStarted: false } && own.Id != SpentId;
         try
         {
-            start = await CheckAsync(finder, listing, own, cancellation).ConfigureAwait(false);
+            start = await CheckAsync(listing, own, cancellation).ConfigureAwait(false);
         }
         catch (JoinWaitException failed) when (own is null && _candidacy is not null)
         {
-            await _candidacy.ReportAsync(failed, listing, answers, cancellation).ConfigureAwait(false);
+            await _candidacy.ReportAsync(failed, listing, cancellation).ConfigureAwait(false);
             throw;
         }
 
@@ -98,8 +98,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         if (own is null)
         {
             _claim.Record();
-            if (_candidacy is not null
-                && await _candidacy.OfferAsync(finder, listing, answers, 0, cancellation).ConfigureAwait(false))
+            if (_candidacy is not null && await _candidacy.OfferAsync(listing, 0, cancellation).ConfigureAwait(false))
             {
                 log.Info("the leader has added this spare as a learner", cluster, ("peer-urls", options.PeerUrls));
                 return null;
@@ -138,8 +137,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     /// Throws if this member must not yet add, remove or take an id at its peer URLs. Returns the options with which it would
     /// start.
     /// </summary>
-    private async Task<MemberOptions> CheckAsync(ClusterFinder finder, MemberListing listing, ClusterMember? own,
-        CancellationToken cancellation)
+    private async Task<MemberOptions> CheckAsync(MemberListing listing, ClusterMember? own, CancellationToken cancellation)
     {
         if (own is null && _claim.IsPausing)
         {
@@ -174,7 +172,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
                 == listing.Members.Count(member => !member.IsLearner);
         }
 
-        return await PrepareAsync(finder, listing, voters, cancellation).ConfigureAwait(false);
+        return await PrepareAsync(listing, voters, cancellation).ConfigureAwait(false);
     }
 
     private void CheckFitness(RemoteCluster[] voters)
@@ -214,8 +212,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     /// to take even if an earlier process has voted with it: a majority of two voters is both of them, so the other one remembers
     /// every election and every committed entry.
     /// </summary>
-    private async Task<MemberOptions?> TryCompletePairAsync(ClusterFinder finder, List<MemberListing> answers,
-        CancellationToken cancellation)
+    private async Task<MemberOptions?> TryCompletePairAsync(List<MemberListing> answers, CancellationToken cancellation)
     {
         MemberListing listing = answers[0];
         if (settings.StaysLearner || answers.Exists(each => each.MemberId != listing.MemberId)
@@ -229,12 +226,12 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         List<(ClusterMember Voter, RemoteCluster Answer)> other = await finder.ConfirmAsync(
             listing with { Members = [.. listing.Members.Where(each => each.Id != own.Id)] }, each => each.Id != own.Id,
             cancellation).ConfigureAwait(false);
-        MemberOptions start = await PrepareAsync(finder, listing, other, cancellation).ConfigureAwait(false);
+        MemberOptions start = await PrepareAsync(listing, other, cancellation).ConfigureAwait(false);
         log.Info("joining the cluster as the second voter, which an operator has added", ("local-member-id", own.HexId));
         return start;
     }
 
-    private async Task<bool> TryWithdrawAsync(ClusterFinder finder, MemberListing listing, CancellationToken cancellation)
+    private async Task<bool> TryWithdrawAsync(MemberListing listing, CancellationToken cancellation)
     {
         if (_claim.FindIn(listing) is not { } learner)
         {
@@ -242,7 +239,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         }
 
         bool isReached = (network.CalledIds.Contains(learner.Id) && learner.PeerUrls.ToHashSet().SetEquals(options.PeerUrls))
-            || (await finder.AskPeerAsync(learner, cancellation).ConfigureAwait(false))?.ClusterId == listing.ClusterId;
+            || (await transport.AskAsync(learner.PeerUrls, cancellation).ConfigureAwait(false))?.ClusterId == listing.ClusterId;
         directory.Check();
         if (!_claim.GivesUp(learner, isReached))
         {
@@ -261,7 +258,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     /// Makes the checks that precede any change of the membership, and returns the options for a first start. The data directory
     /// is checked last, because data may appear in it while the other checks wait for the network.
     /// </summary>
-    private async Task<MemberOptions> PrepareAsync(ClusterFinder finder, MemberListing listing,
+    private async Task<MemberOptions> PrepareAsync(MemberListing listing,
         List<(ClusterMember Voter, RemoteCluster Answer)> voters, CancellationToken cancellation)
     {
         RemoteCluster[] answers = [.. voters.Select(each => each.Answer)];
@@ -270,10 +267,10 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
             throw problem;
         }
 
-        Version version = await ChooseVersionAsync(finder, voters[0].Voter, cancellation).ConfigureAwait(false);
+        Version version = await ChooseVersionAsync(voters[0].Voter, cancellation).ConfigureAwait(false);
         if (listing.Members.FirstOrDefault(HasOwnUrl) is { } own)
         {
-            await CheckAddressAsync(finder, own, cancellation).ConfigureAwait(false);
+            await CheckAddressAsync(own, cancellation).ConfigureAwait(false);
         }
 
         directory.Check();
@@ -338,9 +335,9 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     /// cluster's calls for that id arrive here. The first test alone is not enough. A clone with the same flags that cannot reach
     /// the healthy original would pass it, and would then remove the original from the cluster.
     /// </summary>
-    private async Task CheckAddressAsync(ClusterFinder finder, ClusterMember own, CancellationToken cancellation)
+    private async Task CheckAddressAsync(ClusterMember own, CancellationToken cancellation)
     {
-        if (await finder.AskPeerAsync(own, cancellation).ConfigureAwait(false) is not null)
+        if (await transport.AskAsync(own.PeerUrls, cancellation).ConfigureAwait(false) is not null)
         {
             throw new JoinWaitException("waiting, because another running member responds at the peer URL of this member",
                 $"{own.Label} responds", "stop that member, or give this one another --name and --initial-advertise-peer-urls");
@@ -353,7 +350,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         }
     }
 
-    private async Task<Version> ChooseVersionAsync(ClusterFinder finder, ClusterMember voter, CancellationToken cancellation)
+    private async Task<Version> ChooseVersionAsync(ClusterMember voter, CancellationToken cancellation)
     {
         Version cluster = await finder.AskVersionAsync(voter, cancellation).ConfigureAwait(false)
             ?? throw new JoinWaitException("waiting for the version of the cluster", $"{voter.Label} does not report it");

@@ -10,6 +10,12 @@ namespace Quorate.Replication.Joining;
 internal sealed record MemberListing(JoinEndpoint Endpoint, ulong ClusterId, ulong MemberId,
     IReadOnlyList<ClusterMember> Members)
 {
+    /// <summary>
+    /// For a result of <see cref="ClusterFinder.ListAsync"/>, the answers of all members that have just responded at a client
+    /// port. They show at which endpoint each of them can be called.
+    /// </summary>
+    public IReadOnlyList<MemberListing> Responders { get; init; } = [];
+
     public ClusterMember? Sender => Members.FirstOrDefault(member => member.Id == MemberId);
 
     /// <summary>

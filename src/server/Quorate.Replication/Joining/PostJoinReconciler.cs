@@ -19,7 +19,8 @@ internal sealed class PostJoinReconciler(JoinSettings settings, Member member, I
     private readonly MemberOptions _options = member.Options;
     private readonly MemberLogger _log = new(member.Options.Log) { LocalId = member.Id.ToString("x") };
     private readonly ClusterFinder _finder = new(network, transport);
-    private readonly SpareOfferSender? _candidacy = settings.Voters > 0 ? new(settings, member.Options, network) : null;
+    private readonly SpareOfferSender? _candidacy =
+        settings.Voters > 0 ? new(settings, member.Options, network, transport) : null;
 
     /// <summary>
     /// Completes when the record matches the flags, or when the member ends. Later differences are not corrected, because an
@@ -56,7 +57,7 @@ internal sealed class PostJoinReconciler(JoinSettings settings, Member member, I
             return true;
         }
 
-        (MemberListing listing, List<MemberListing> answers) = await ListAsync().ConfigureAwait(false);
+        MemberListing listing = await ListAsync().ConfigureAwait(false);
         if (listing.Members.FirstOrDefault(each => each.Id == member.Id) is not { } listed)
         {
             // The cluster no longer lists this member, so end it once a majority confirms that. It might never find out
@@ -80,8 +81,7 @@ internal sealed class PostJoinReconciler(JoinSettings settings, Member member, I
             throw CatchingUp();
         }
 
-        if (_candidacy is not null
-            && await _candidacy.OfferAsync(_finder, listing, answers, member.Id, member.Ending).ConfigureAwait(false))
+        if (_candidacy is not null && await _candidacy.OfferAsync(listing, member.Id, member.Ending).ConfigureAwait(false))
         {
             return false;
         }
@@ -101,7 +101,7 @@ internal sealed class PostJoinReconciler(JoinSettings settings, Member member, I
     /// Reads the current member list. It asks the voters that this member knows as well as the URLs of --join, because the
     /// members at those URLs may have left the cluster.
     /// </summary>
-    private async Task<(MemberListing, List<MemberListing>)> ListAsync()
+    private async Task<MemberListing> ListAsync()
     {
         IEnumerable<string> known = member.Cluster.Voters.SelectMany(each => each.ClientUrls);
         (List<MemberListing> answers, List<EndpointResult<MemberListing>> failures) =
@@ -120,7 +120,7 @@ internal sealed class PostJoinReconciler(JoinSettings settings, Member member, I
         // cluster id and member ids.
         MemberListing listing = await _finder.ListAsync(answers, member.Ending).ConfigureAwait(false);
         if (listing.Members.FirstOrDefault(each => each.Id == listing.MemberId && each.Id != member.Id) is { } voter
-            && await _finder.AskPeerAsync(voter, member.Ending).ConfigureAwait(false) is var answer
+            && await transport.AskAsync(voter.PeerUrls, member.Ending).ConfigureAwait(false) is var answer
             && answer?.IsOf(member.ClusterId, member.Lineage) != true)
         {
             throw new JoinWaitException("waiting for a voter with this member's cluster lineage",
@@ -128,7 +128,7 @@ internal sealed class PostJoinReconciler(JoinSettings settings, Member member, I
                 answer is null ? null : Lineage.Advice);
         }
 
-        return (listing, answers);
+        return listing;
     }
 
     private async Task UpdateAsync(MemberListing listing, ClusterMember listed)
@@ -183,14 +183,14 @@ internal sealed class PostJoinReconciler(JoinSettings settings, Member member, I
         if (settings.NeedsPeerToCheckName)
         {
             RemoteCluster?[] others = await Task.WhenAll(listing.Members.Where(each => each.Id != member.Id)
-                .Select(each => _finder.AskPeerAsync(each, member.Ending))).ConfigureAwait(false);
+                .Select(each => transport.AskAsync(each.PeerUrls, member.Ending))).ConfigureAwait(false);
             if (others.Any(each => each?.ClusterId == member.ClusterId && each.Settings["peer-client-cert-auth"] != "false"))
             {
                 return null;
             }
         }
 
-        RemoteCluster? answer = await _finder.AskPeerAsync(moved, member.Ending).ConfigureAwait(false);
+        RemoteCluster? answer = await transport.AskAsync(moved.PeerUrls, member.Ending).ConfigureAwait(false);
         return answer?.ClusterId == member.ClusterId ? null
             : transport.LastFailureOf(moved.PeerUrls) ?? "this member does not reach itself there";
     }

@@ -13,7 +13,8 @@ namespace Quorate.Replication.Joining;
 /// then as a learner. The leader decides whether to add or promote it, because only the leader can tell that the membership has
 /// not changed between its check and its proposal. The other voters just list the spare.
 /// </summary>
-internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions options, IJoinNetwork network)
+internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions options, IJoinNetwork network,
+    IPeerTransport transport)
 {
     /// <summary>
     /// A learner for which no voter's seat is free waits this long before it withdraws, because an operator may have added it and
@@ -25,7 +26,7 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
 
     private readonly SpareLearnerData _copy = SpareLearnerData.In(options);
     private readonly HostDrainState _run = settings.Run ?? new HostDrainState(options.Time);
-    private (SpareOfferRequest Offer, MemberListing Listing, List<MemberListing> Answers, long At)? _idle;
+    private (SpareOfferRequest Offer, MemberListing Listing, long At)? _idle;
     private long? _needlessSince;
     private bool _isPaused;
 
@@ -59,7 +60,7 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
         SpareOfferRequest offer = idle.Offer.Clone();
         (offer.Spare, offer.IdleVotersDigest) = (Describe(), SeatHandover.DigestOf(idle.Listing.Members));
         if (options.Time.GetElapsedTime(idle.At) < s_checkInterval
-            && await AskVotersAsync(offer, idle.Listing, idle.Answers, cancellation).ConfigureAwait(false)
+            && await AskVotersAsync(offer, idle.Listing, cancellation).ConfigureAwait(false)
                 is { Outcome: Decision.NoPlace } decision)
         {
             _idle = idle;
@@ -71,15 +72,14 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
     /// Sends the voters an offer that names a failed check as its obstacle, so that the status output lists this spare and why it
     /// cannot join.
     /// </summary>
-    public async Task ReportAsync(JoinWaitException failed, MemberListing listing, List<MemberListing> answers,
-        CancellationToken cancellation)
+    public async Task ReportAsync(JoinWaitException failed, MemberListing listing, CancellationToken cancellation)
     {
         const int MaxLength = 600;
         Capacity = new HostCapacityCheck(string.Concat(failed.Explanation.EnumerateRunes().Take(MaxLength)));
         try
         {
             var offer = new SpareOfferRequest { Spare = Describe(), ClusterId = listing.ClusterId };
-            await AskVotersAsync(offer, listing, answers, cancellation).ConfigureAwait(false);
+            await AskVotersAsync(offer, listing, cancellation).ConfigureAwait(false);
         }
         catch (JoinWaitException)
         {
@@ -106,10 +106,8 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
     /// was drained or a voter reports that automatic changes are paused. In all other cases it throws a
     /// <see cref="JoinWaitException"/>.
     /// </summary>
-    /// <param name="answers">The members that have just answered at a client port, with the endpoints at which they did.</param>
     /// <param name="learner">The id of this member; 0 if it has none.</param>
-    public async Task<bool> OfferAsync(ClusterFinder finder, MemberListing listing, List<MemberListing> answers, ulong learner,
-        CancellationToken cancellation)
+    public async Task<bool> OfferAsync(MemberListing listing, ulong learner, CancellationToken cancellation)
     {
         if (_copy.FormerVoters is > 0 and int former && VotersIn(listing.Members) >= former)
         {
@@ -123,11 +121,11 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
             LearnerId = learner,
             Withdraws = learner != 0 && _needlessSince is { } since && options.Time.GetElapsedTime(since) >= s_grace,
         };
-        SpareOfferResponse? decision = await AskVotersAsync(offer, listing, answers, cancellation).ConfigureAwait(false);
+        SpareOfferResponse? decision = await AskVotersAsync(offer, listing, cancellation).ConfigureAwait(false);
         _idle = MayIdle && learner == 0 && decision is { Outcome: Decision.NoPlace }
-            ? (offer, listing, answers, options.Time.GetTimestamp()) : null;
+            ? (offer, listing, options.Time.GetTimestamp()) : null;
         if (decision is null && !_isPaused && !_run.IsDrained
-            && await HasVacancyAsync(finder, listing, offer, cancellation).ConfigureAwait(false))
+            && await HasVacancyAsync(listing, offer, cancellation).ConfigureAwait(false))
         {
             return false;
         }
@@ -157,12 +155,11 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
     /// Whether a seat is vacant, judged by the spare itself under a leader that does not support spares. Other spares that are
     /// learners with a lower id count as voters already, so that two spares do not both take the last seat.
     /// </summary>
-    private static async Task<bool> HasVacancyAsync(ClusterFinder finder, MemberListing listing, SpareOfferRequest offer,
-        CancellationToken cancellation)
+    private async Task<bool> HasVacancyAsync(MemberListing listing, SpareOfferRequest offer, CancellationToken cancellation)
     {
         RemoteCluster?[] ahead = await Task.WhenAll(listing.Members
             .Where(member => member.IsLearner && (offer.LearnerId == 0 || member.Id < offer.LearnerId))
-            .Select(member => finder.AskPeerAsync(member, cancellation))).ConfigureAwait(false);
+            .Select(member => transport.AskAsync(member.PeerUrls, cancellation))).ConfigureAwait(false);
 
         // One of those learners may have been promoted since the listing was read, so count the voters in their own member lists
         // too, and take the highest count.
@@ -193,13 +190,13 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
     /// such voter was found.
     /// </summary>
     private async Task<SpareOfferResponse?> AskVotersAsync(SpareOfferRequest offer, MemberListing listing,
-        List<MemberListing> answers, CancellationToken cancellation)
+        CancellationToken cancellation)
     {
         // Call each voter at the endpoint where it has answered, or else at its own client URLs. Behind a load balancer, that
         // endpoint may lead to another member, so the leader is recognized by its response and not by its endpoint.
         List<Task<EndpointResult<SpareOfferResponse>>> asked = [.. listing.Members.Where(member => !member.IsLearner)
-            .SelectMany(voter => answers.Find(answer => answer.MemberId == voter.Id) is { } answer ? [answer.Endpoint]
-                : voter.ClientUrls.Select(url => new JoinEndpoint(url)))
+            .SelectMany(voter => listing.Responders.FirstOrDefault(answer => answer.MemberId == voter.Id) is { } answer
+                ? [answer.Endpoint] : voter.ClientUrls.Select(url => new JoinEndpoint(url)))
             .Select(endpoint =>
                 EndpointResult<SpareOfferResponse>.OfAsync(endpoint, at => network.OfferAsync(at, offer, cancellation)))];
         List<EndpointResult<SpareOfferResponse>> failures = [];
