@@ -46,7 +46,7 @@ internal sealed class SpareList(MemberContext local)
     private TimeProvider Time => local.Options.Time;
 
     public ClusterMember? MemberOf(Spare spare) =>
-        local.Cluster.Members.Values.FirstOrDefault(member => member.PeerUrls.Intersect(spare.PeerUrls).Any());
+        local.Cluster.Members.Values.FirstOrDefault(member => member.IsAtAnyOf(spare.PeerUrls));
 
     /// <summary>
     /// Records an offer, unless the spare is new and the list is full. Returns the time since the spare was first listed, or

@@ -338,14 +338,14 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         // Both the version in the database and the one recorded at joining are missing if the data directory was lost while the
         // log in --wal-dir survived. Then ask a running member.
         if (cluster.Members.Count <= 1 && (stored ?? joined) is null && others is [var other, ..]
-            && other.Members.FirstOrDefault(each => each.PeerUrls.Intersect(other.PeerUrls).Any()) is { } voter
+            && other.Members.FirstOrDefault(each => each.IsAtAnyOf(other.PeerUrls)) is { } voter
             && await _finder.AskVersionAsync(voter, cancellation).ConfigureAwait(false) is { Minor: >= 4 } told)
         {
             RecordVersion(joined = told);
         }
 
         ClusterMember? own = cluster.Members.GetValueOrDefault(id);
-        if (own is not null && !own.PeerUrls.ToHashSet().SetEquals(_options.PeerUrls))
+        if (own is not null && !own.IsAtExactly(_options.PeerUrls))
         {
             await CheckNoCloneAsync(own, cluster.ClusterId, cancellation).ConfigureAwait(false);
         }

@@ -238,7 +238,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
             return false;
         }
 
-        bool isReached = (network.CalledIds.Contains(learner.Id) && learner.PeerUrls.ToHashSet().SetEquals(options.PeerUrls))
+        bool isReached = (network.CalledIds.Contains(learner.Id) && learner.IsAtExactly(options.PeerUrls))
             || (await transport.AskAsync(learner.PeerUrls, cancellation).ConfigureAwait(false))?.ClusterId == listing.ClusterId;
         directory.Check();
         if (!_claim.GivesUp(learner, isReached))
@@ -286,7 +286,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         };
     }
 
-    private bool HasOwnUrl(ClusterMember member) => member.PeerUrls.Intersect(options.PeerUrls).Any();
+    private bool HasOwnUrl(ClusterMember member) => member.IsAtAnyOf(options.PeerUrls);
 
     /// <summary>
     /// Throws if the cluster has a member that matches this one only in part: it has the same name at other peer URLs, or one of
@@ -306,7 +306,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
                     $"change --name; or to replace that member, run `etcdctl member replace {options.Name} --peer-urls={urls}`");
             }
         }
-        else if ((own.IsStarted && own.Name != options.Name) || !own.PeerUrls.ToHashSet().SetEquals(options.PeerUrls))
+        else if ((own.IsStarted && own.Name != options.Name) || !own.IsAtExactly(options.PeerUrls))
         {
             throw JoinWaitException.ForOperator(Clash,
                 $"{own.Label} has a peer URL of this member, which is {options.Name} at {urls}",

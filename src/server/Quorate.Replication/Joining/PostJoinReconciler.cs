@@ -91,7 +91,7 @@ internal sealed class PostJoinReconciler(JoinSettings settings, Member member, I
         return false;
     }
 
-    private bool HasMoved(ClusterMember record) => !record.PeerUrls.ToHashSet().SetEquals(_options.PeerUrls);
+    private bool HasMoved(ClusterMember record) => !record.IsAtExactly(_options.PeerUrls);
 
     private JoinWaitException CatchingUp() => new("waiting for this member to catch up with its cluster", member.LeaderId == 0
         ? "it knows no leader"

@@ -58,7 +58,7 @@ internal readonly record struct ClusterRelation(HostState Own, HostState Other)
     /// operator is then probably only rehearsing a recovery.
     /// </summary>
     public bool IsRehearsal => IsRecovery && Own.Members
-        .Join(Other.Members, own => own.Id, copy => copy.Id, (own, copy) => own.PeerUrls.Intersect(copy.PeerUrls).Any())
+        .Join(Other.Members, own => own.Id, copy => copy.Id, (own, copy) => own.IsAtAnyOf(copy.PeerUrls))
         .Contains(false);
 
     public ClusterRelation Reversed => new(Other, Own);

@@ -57,7 +57,7 @@ internal sealed record HostState(ulong ClusterId, Lineage? Lineage, IReadOnlyLis
             HasRemovedAsker = told.StatusOfAsker == MemberIdStatus.Removed,
         };
 
-    public bool Lists(HostState host) => Members.Any(member => member.PeerUrls.Intersect(host.PeerUrls).Any());
+    public bool Lists(HostState host) => Members.Any(member => member.IsAtAnyOf(host.PeerUrls));
 
     public override string ToString() => (ClusterId, Lineage) switch
     {

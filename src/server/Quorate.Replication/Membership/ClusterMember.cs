@@ -27,6 +27,11 @@ public sealed record ClusterMember(ulong Id, IReadOnlyList<string> PeerUrls, str
     /// <summary>Describes the member in messages for operators: its name if it has one, its id and its peer URLs.</summary>
     internal string Label => $"member {(IsStarted ? $"{Name} ({HexId})" : HexId)} at {string.Join(',', PeerUrls)}";
 
+    internal bool IsAtAnyOf(IEnumerable<string> peerUrls) => PeerUrls.Intersect(peerUrls).Any();
+
+    /// <summary>Whether the member has these peer URLs, in any order, and no others.</summary>
+    internal bool IsAtExactly(IEnumerable<string> peerUrls) => PeerUrls.ToHashSet().SetEquals(peerUrls);
+
     /// <summary>Formats the member as etcd's log does.</summary>
     public string Describe() => $"{{ID:{HexId} RaftAttributes:{{PeerURLs:[{string.Join(' ', PeerUrls)}] "
         + $"IsLearner:{(IsLearner ? "true" : "false")}}} "

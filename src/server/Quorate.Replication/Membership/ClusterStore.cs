@@ -389,7 +389,7 @@ public sealed class ClusterStore
     }
 
     private static bool UsesUrlOfAnother(ClusterView view, ClusterMember member) =>
-        view.Sorted.Any(each => each.Id != member.Id && each.PeerUrls.Intersect(member.PeerUrls).Any());
+        view.Sorted.Any(each => each.Id != member.Id && each.IsAtAnyOf(member.PeerUrls));
 
     private static ulong ParseId(string hex) => ulong.Parse(hex, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture);
 

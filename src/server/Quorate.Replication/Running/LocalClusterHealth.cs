@@ -110,7 +110,7 @@ internal static class LocalClusterHealth
             return MemberCondition.Running;
         }
 
-        if (local.Transport.ActiveSince(member.Id) is not null)
+        if (local.IsConnected(member.Id))
         {
             return MemberCondition.Connected;
         }

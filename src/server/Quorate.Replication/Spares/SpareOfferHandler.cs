@@ -86,7 +86,7 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer 
     {
         (ClusterView view, long begun) = (local.Cluster, local.Options.Time.GetTimestamp());
         bool IsWilling() => local.Spares.Annotate(spare, local.Options.Time.GetElapsedTime(begun)).Obstacle.Length == 0;
-        ClusterMember? learner = view.Sorted.FirstOrDefault(member => member.PeerUrls.Intersect(spare.PeerUrls).Any());
+        ClusterMember? learner = view.Sorted.FirstOrDefault(member => member.IsAtAnyOf(spare.PeerUrls));
         if ((learner?.Id ?? 0) != offer.LearnerId || learner is { IsLearner: false }
             || (offer.IdleVotersDigest != 0 && offer.IdleVotersDigest != SeatHandover.DigestOf(view.Voters)))
         {

@@ -43,7 +43,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         if (options.Enrolled is { } enrolled)
         {
             _checks.WarnOfLowerQuota([enrolled]);
-            ClusterMember own = enrolled.Members.First(member => member.PeerUrls.Intersect(options.PeerUrls).Any());
+            ClusterMember own = enrolled.Members.First(member => member.IsAtAnyOf(options.PeerUrls));
             return Create(snapshots, enrolled, own).Joining(enrolled);
         }
 

@@ -90,7 +90,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
     /// </summary>
     private RemoteCluster[] SelectOwnCluster(RemoteCluster[] answers)
     {
-        bool IsExpected(ClusterMember member) => !member.HasPublished && member.PeerUrls.Intersect(options.PeerUrls).Any();
+        bool IsExpected(ClusterMember member) => !member.HasPublished && member.IsAtAnyOf(options.PeerUrls);
         return answers.FirstOrDefault(answer => answer.Members.Any(IsExpected)) is { } own
             ? [.. answers.Where(answer => answer.IsOf(own.ClusterId, own.Lineage))]
             : answers;

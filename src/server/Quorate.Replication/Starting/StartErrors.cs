@@ -42,7 +42,7 @@ internal static class StartErrors
         {
             IsSecondCluster = true,
             Advice = "an empty member would bootstrap a second cluster instead of copying that data. "
-                + (other.Members.Any(member => member.PeerUrls.Intersect(options.PeerUrls).Any())
+                + (other.Members.Any(member => member.IsAtAnyOf(options.PeerUrls))
                     && other.ClusterId == MemberIds.OfCluster(other.Members.Select(member => member.Id))
                     ? $"Move {options.DataDirectory} away, restore the same snapshot on this host, and start this member again"
                     : $"Unless it was added already, run `{Add(options)}`. Start it with the settings that `member add` prints")
@@ -96,7 +96,7 @@ internal static class StartErrors
     {
         IReadOnlyList<string> urls = [.. options.InitialCluster.Where(member => member.Name == options.Name)
             .SelectMany(member => member.PeerUrls)];
-        if (running.FirstOrDefault(member => member.PeerUrls.Intersect(urls).Any()) is not { } own)
+        if (running.FirstOrDefault(member => member.IsAtAnyOf(urls)) is not { } own)
         {
             string unstarted = string.Concat(running.Where(member => !member.IsStarted).Select(member =>
                 $". If member {member.HexId} at {string.Join(',', member.PeerUrls)}, which never started, was meant to be "

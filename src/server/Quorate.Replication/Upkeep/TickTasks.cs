@@ -117,7 +117,7 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
             return;
         }
 
-        int active = local.Cluster.Sorted.Count(peer => peer.Id != local.Id && local.Transport.ActiveSince(peer.Id) is not null);
+        int active = local.Cluster.Sorted.Count(peer => peer.Id != local.Id && local.IsConnected(peer.Id));
         if (active > 1)
         {
             int forward = _options.ElectionTicks - 2;

@@ -125,7 +125,7 @@ internal sealed class LeaderlessAdvice(MemberContext local)
     }
 
     private string? DescribeMove() =>
-        local.Cluster.Members.TryGetValue(local.Id, out ClusterMember? own) && !own.PeerUrls.Intersect(_options.PeerUrls).Any()
+        local.Cluster.Members.TryGetValue(local.Id, out ClusterMember? own) && !own.IsAtAnyOf(_options.PeerUrls)
             ? $"the cluster knows this member at {string.Join(',', own.PeerUrls)}, but --initial-advertise-peer-urls is "
                 + string.Join(',', _options.PeerUrls)
             : null;

@@ -112,7 +112,7 @@ internal sealed class RemovalCheck(MemberContext local)
             Task lingering = _time.PauseAsync(linger, local.Ending);
             bool isKnown = await WaitUntilKnownAsync(lingering, remaining ?? local.Cluster.Sorted).ConfigureAwait(false);
             await lingering.ConfigureAwait(false);
-            if (_newest.FirstOrDefault(each => each.PeerUrls.Intersect(local.Options.PeerUrls).Any()) is { } successor
+            if (_newest.FirstOrDefault(each => each.IsAtAnyOf(local.Options.PeerUrls)) is { } successor
                 && local is { Options.UsesJoin: true, IsRestart: true, IsReady: false })
             {
                 // The cluster lists a newer member at this member's peer URL, so this process was started from an outdated data
