@@ -1,5 +1,4 @@
 using System.ComponentModel;
-using Quorate.Server.Logging;
 using Quorate.Storage.Files;
 
 namespace Quorate.Server.Operations.Compaction;
@@ -60,32 +59,12 @@ public sealed class PeriodicCompaction(ICompactionTarget target, TimeSpan period
         }
 
         long revision = _samples.Peek();
-        if (revision == _lastCompacted)
+        if (revision != _lastCompacted && await target.TryCompactAsync(revision, "periodic",
+            ("compact-period", GoDuration.Format(period)), Interval, time, cancellation).ConfigureAwait(false))
         {
-            return;
+            _lastCompacted = revision;
+            _lastSuccess = time.GetTimestamp();
         }
-
-        (string, object?)[] fields = [("revision", revision), ("compact-period", GoDuration.Format(period))];
-        target.Log(LogLevel.Info, "starting auto periodic compaction", fields);
-        long start = time.GetTimestamp();
-        try
-        {
-            await target.CompactAsync(revision, cancellation).ConfigureAwait(false);
-        }
-        catch (EtcdException error) when (error.Kind == EtcdErrorKind.Compacted)
-        {
-            // Another request has already compacted this revision.
-        }
-        catch (EtcdException error)
-        {
-            target.Log(LogLevel.Warn, "failed auto periodic compaction",
-                [.. fields, ("retry-interval", GoDuration.Format(Interval)), ("error", error.Message)]);
-            return;
-        }
-
-        _lastCompacted = revision;
-        _lastSuccess = time.GetTimestamp();
-        target.Log(LogLevel.Info, "completed auto periodic compaction", [.. fields, ("took", time.GetElapsedTime(start))]);
     }
 
     /// <summary>

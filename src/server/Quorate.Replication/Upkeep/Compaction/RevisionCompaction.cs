@@ -1,5 +1,4 @@
 using System.ComponentModel;
-using Quorate.Server.Logging;
 
 namespace Quorate.Server.Operations.Compaction;
 
@@ -23,30 +22,10 @@ public sealed class RevisionCompaction(ICompactionTarget target, long retention,
     public async Task TickAsync(CancellationToken cancellation)
     {
         long revision = target.Revision - retention;
-        if (target.IsPaused || revision <= 0 || revision == _lastCompacted)
+        if (!target.IsPaused && revision > 0 && revision != _lastCompacted && await target.TryCompactAsync(revision, "revision",
+            ("revision-compaction-retention", retention), Interval, time, cancellation).ConfigureAwait(false))
         {
-            return;
+            _lastCompacted = revision;
         }
-
-        (string, object?)[] fields = [("revision", revision), ("revision-compaction-retention", retention)];
-        target.Log(LogLevel.Info, "starting auto revision compaction", fields);
-        long start = time.GetTimestamp();
-        try
-        {
-            await target.CompactAsync(revision, cancellation).ConfigureAwait(false);
-        }
-        catch (EtcdException error) when (error.Kind == EtcdErrorKind.Compacted)
-        {
-            // Another request has already compacted this revision.
-        }
-        catch (EtcdException error)
-        {
-            target.Log(LogLevel.Warn, "failed auto revision compaction",
-                [.. fields, ("retry-interval", GoDuration.Format(Interval)), ("error", error.Message)]);
-            return;
-        }
-
-        _lastCompacted = revision;
-        target.Log(LogLevel.Info, "completed auto revision compaction", [.. fields, ("took", time.GetElapsedTime(start))]);
     }
 }
