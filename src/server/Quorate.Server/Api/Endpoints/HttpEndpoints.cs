@@ -163,18 +163,20 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
             return $"STALLED: {stall.Symptom}";
         }
 
+        return !isSerializable && await FindReadErrorAsync(context.RequestAborted) is { } error ? $"RANGE ERROR:{error}" : "";
+    }
+
+    /// <summary>Returns why a linearizable read fails; null if it succeeds.</summary>
+    private async Task<string?> FindReadErrorAsync(CancellationToken cancellation)
+    {
         try
         {
-            if (!isSerializable)
-            {
-                await member.ReadBarrierAsync(context.RequestAborted);
-            }
-
-            return "";
+            await member.ReadBarrierAsync(cancellation);
+            return null;
         }
         catch (EtcdException error)
         {
-            return $"RANGE ERROR:{error.Message}";
+            return error.Message;
         }
     }
 
@@ -229,16 +231,7 @@ public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
             case "non_learner":
                 return member.IsLearner ? "not supported for learner" : null;
             case "linearizable_read":
-                try
-                {
-                    await member.ReadBarrierAsync(cancellation);
-                    return null;
-                }
-                catch (EtcdException error)
-                {
-                    return error.Message;
-                }
-
+                return await FindReadErrorAsync(cancellation);
             case Stall.Disk or Stall.LogOutput or Stall.Progress:
                 return member.Stalls.FirstOrDefault(stall => stall.Part == check && (stall.NeedsRestart || !isLiveness))?.Symptom;
             case var _ when member.Keyspace.IsLoading:
