@@ -71,7 +71,7 @@ public sealed class FoundingTests
         _cluster.RunFor(TimeSpan.FromSeconds(2));
 
         delivery.SetResult();
-        _cluster.Until(() => Array.TrueForAll(requests, request => request.IsCompleted));
+        Assert.All(requests, request => Assert.True(request.IsCompleted));
 
         Assert.Contains(requests, request => request.Exception?.InnerException is EtcdException { IsTransient: true });
         if (Array.TrueForAll(requests, request => request.IsFaulted))

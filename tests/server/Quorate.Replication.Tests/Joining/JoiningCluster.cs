@@ -116,7 +116,10 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
 
         public async Task<WaitingMember> DescribeAsync(JoinEndpoint endpoint, CancellationToken cancellation)
         {
-            await all.Delivery;
+            // A task resumes only its first awaiter inline, and the others on the thread pool, where they would race with virtual
+            // time. So each request awaits a task of its own.
+            await all.Delivery.ContinueWith(_ => { }, CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously,
+                TaskScheduler.Default).ConfigureAwait(false);
             return Find(endpoint) is { IsConnected: true } machine && all._joiners.TryGetValue(machine, out Joiner? joiner)
                 ? joiner.Describe()
                 : throw Unreachable();
