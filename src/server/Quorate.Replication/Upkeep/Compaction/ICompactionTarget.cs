@@ -19,8 +19,8 @@ public interface ICompactionTarget
 
     /// <summary>Compacts and logs the outcome. Returns whether the history before the revision is gone afterwards.</summary>
     /// <param name="retention">The log field that says how much history this mode keeps.</param>
-    internal async Task<bool> TryCompactAsync(long revision, string mode, (string, object?) retention, TimeSpan retryInterval,
-        TimeProvider time, CancellationToken cancellation)
+    internal sealed async Task<bool> TryCompactAsync(long revision, string mode, (string, object?) retention,
+        TimeSpan retryInterval, TimeProvider time, CancellationToken cancellation)
     {
         (string, object?)[] fields = [("revision", revision), retention];
         Log(LogLevel.Info, $"starting auto {mode} compaction", fields);
