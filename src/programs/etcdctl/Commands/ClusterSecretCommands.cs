@@ -30,7 +30,8 @@ internal static class ClusterSecretCommands
                 .Add(s_trustPeerCa, s_trustClientCa, Lifetime, CommonFlags.SimpleOrJson),
             context => Task.FromResult(Create(context))),
         new("cluster secret rotate", "<file> [options]",
-            "Replaces the CAs in a cluster secret. The previous CAs stay trusted, so members may get the file in any order",
+            "Replaces the CAs in a cluster secret. The previous CAs stay trusted, so members may get the file in any order. "
+            + "They must be retired before the next rotation",
             "etcdctl cluster secret rotate cluster.secret", flags => flags.Add(Lifetime, CommonFlags.SimpleOrJson),
             context => Task.FromResult(Rotate(context))),
         new("cluster secret retire", "<file> [options]",

@@ -22,7 +22,8 @@ internal sealed class IssueCredentialsCommand(CtlContext context, ClusterSecret 
 
     public static readonly TimeSpan DefaultLifetime = TimeSpan.FromDays(365);
     private static readonly Flag<TimeSpan> s_lifetime =
-        ClusterSecretCommands.Lifetime.WithDefault($"{DefaultLifetime.TotalHours}h").WithHelp("Lifetime of the certificates");
+        ClusterSecretCommands.Lifetime.WithDefault($"{DefaultLifetime.TotalHours}h").WithHelp(
+            "Lifetime of the certificates, which ends no later than that of their CA");
 
     public static readonly CtlCommand Command = new("cluster issue", "<name> [options]",
         "Issues a profile or PEM files from --cluster-secret, for a user, a JSON client, a gRPC proxy or a Go member",

@@ -26,10 +26,10 @@ internal static class TopCommand
     private static readonly TimeSpan s_refresh = TimeSpan.FromSeconds(2);
 
     public static readonly CtlCommand Command = new("top", "[options]",
-        "Shows who loads the cluster, summed over all members. TIME is how long calls were in progress per second, and FAILED "
-        + "counts errors and failed compare-and-swaps; -w table has more figures. On a "
-        + "terminal it refreshes until you press Ctrl+C; in a pipe it prints once. Users without the root role see only "
-        + "themselves", "etcdctl top --by=prefix --sort=bytes", flags => flags
+        "Shows who loads the cluster, summed over all members. TIME is how long calls were in progress per second, and "
+        + "FAILED counts errors and failed compare-and-swaps; -w table has more figures. On a terminal it refreshes until you "
+        + "press Ctrl+C; in a pipe or with -w json it prints once. Users without the root role see only themselves",
+        "etcdctl top --by=prefix --sort=bytes", flags => flags
             .Add(s_by, s_sort, s_window, s_depth, s_once, s_limit, CommonFlags.SimpleTableOrJson),
         RunAsync);
 

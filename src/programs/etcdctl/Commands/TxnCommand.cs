@@ -18,7 +18,8 @@ internal static class TxnCommand
         new("txn", "[options]",
             "Reads a transaction from standard input and runs it. The input has three sections, each ended by an empty line: "
             + "comparisons, requests to run if all comparisons hold, and requests to run otherwise. The ID in a comparison "
-            + "lease(\"key\") = \"ID\" is decimal, or hexadecimal if it has letters or begins with 0x",
+            + "lease(\"key\") = \"ID\" is decimal, or hexadecimal if it has letters or begins with 0x. An ID of 16 digits that "
+            + "could be either is refused",
             "printf 'mod(\"foo\") > \"0\"\\n\\nput foo \"over\"\\n\\nput foo \"created\"\\n\\n' | etcdctl txn",
             flags => flags.Add(s_interactive),
             RunAsync),

@@ -5,7 +5,7 @@ internal sealed class ClusteringFlags(FlagReader flags)
 {
     public Flag<IReadOnlyList<EtcdUrl>> AdvertisePeerUrls { get; } = flags.Urls(
         "initial-advertise-peer-urls", "http://localhost:2380",
-        "URLs that other members use to reach this member.");
+        "URLs that other members use to reach this member. With --join, the member chooses the default.");
 
     public Flag<string> InitialCluster { get; } = flags.Text("initial-cluster", "",
         "Names and peer URLs of all members, as name=url,name=url. It is used only at the member's first start.");
@@ -15,12 +15,12 @@ internal sealed class ClusteringFlags(FlagReader flags)
         validate: value => value is "new" or "existing" ? null : "invalid value");
 
     public Flag<string> InitialClusterToken { get; } = flags.Text("initial-cluster-token", "etcd-cluster",
-        "Token from which the cluster and member IDs are derived. Use a different one for each cluster, so that clusters with "
-        + "the same URLs get different IDs.");
+        "Token from which the cluster and member IDs are derived. Use a different one for each cluster, so that clusters "
+        + "with the same URLs get different IDs. It is ignored with --join or --discovery-token.");
 
     public Flag<IReadOnlyList<EtcdUrl>> AdvertiseClientUrls { get; } = flags.Urls(
         "advertise-client-urls", "http://localhost:2379",
-        "URLs that clients use to reach this member.");
+        "URLs that clients use to reach this member. With --join, the member chooses the default.");
 
     public JoinFlags Join { get; } = new(flags.OnlyInQuorate);
 

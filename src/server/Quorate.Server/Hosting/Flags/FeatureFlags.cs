@@ -35,7 +35,7 @@ internal sealed class FeatureFlags(FlagReader flags)
         zeroMeans: "1000");
 
     public Flag<TimeSpan> CompactionSleepInterval { get; } = flags.Duration("compaction-sleep-interval", "0",
-        "Pause between two batches of a compaction.",
+        "Pause after a full batch of a compaction. It is shorter after a smaller batch.",
         zeroMeans: "10ms");
 
     public Flag<TimeSpan> WatchProgressNotifyInterval { get; } = flags.Duration("watch-progress-notify-interval", "0",
@@ -54,6 +54,7 @@ internal sealed class FeatureFlags(FlagReader flags)
         "Maximum number of learners (non-voting members) in the cluster. Use the same value on all members.");
 
     public Flag<string> CompatVersion { get; } = flags.OnlyInQuorate.Text("compat-version", "3.7",
-        "The etcd version that this member reports and behaves like: 3.4, 3.5, 3.6 or 3.7. Only Quorate has this flag.",
+        "The etcd version that this member reports and behaves like: 3.4, 3.5, 3.6 or 3.7. With --join, the default is the "
+        + "cluster's version. Only Quorate has this flag.",
         validate: value => value is "3.4" or "3.5" or "3.6" or "3.7" ? null : "must be one of 3.4, 3.5, 3.6, 3.7");
 }

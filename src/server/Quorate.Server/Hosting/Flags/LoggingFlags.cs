@@ -7,7 +7,8 @@ internal sealed class LoggingFlags(FlagReader flags)
         "Logger to use. Only 'zap' is supported.");
 
     public Flag<IReadOnlyList<string>> Outputs { get; } = flags.List("log-outputs", "default",
-        "Comma-separated log destinations: 'stderr', 'stdout', 'systemd/journal' or file paths. 'default' means stderr.");
+        "Comma-separated log destinations: 'stderr', 'stdout' or file paths. 'systemd/journal' and 'default', which means "
+        + "stderr, cannot be combined with others.");
 
     public Flag<string> Level { get; } = flags.Text("log-level", "info",
         "Lowest level to log: debug, info, warn, error, dpanic, panic or fatal.");

@@ -28,23 +28,25 @@ internal sealed class MemberFlags(FlagReader flags)
         + "entries, or sooner if memory is small.");
 
     public Flag<long> SnapshotCatchUpEntries { get; } = flags.Unsigned("snapshot-catchup-entries", "5000",
-        "Number of log entries to keep after a snapshot, so that slow followers can catch up without receiving the snapshot.");
+        "Number of applied log entries to keep in memory, so that slow followers can catch up without a snapshot. Fewer may "
+        + "be kept if all members have them or memory is short, and more if a follower lags and the database is large.");
 
     public Flag<long> HeartbeatInterval { get; } = flags.Unsigned("heartbeat-interval", "100", IntegerFlagUnit.Milliseconds,
         "Time between the leader's heartbeats, in milliseconds.");
 
     public Flag<long> ElectionTimeout { get; } = flags.Unsigned("election-timeout", "1000", IntegerFlagUnit.Milliseconds,
-        "Time that a follower waits for a heartbeat before it starts an election, in milliseconds.");
+        "Time that a follower waits for a heartbeat before it starts an election, in milliseconds. Each wait is random, up "
+        + "to twice as long, and ends early if the leader's process is known to have stopped.");
 
     public Flag<bool> InitialElectionTickAdvance { get; } = flags.Boolean("initial-election-tick-advance", "true",
         "Shorten the first election timeout after startup, so that a leader is elected sooner.");
 
     public Flag<IReadOnlyList<EtcdUrl>> ListenPeerUrls { get; } = flags.Urls("listen-peer-urls", "http://localhost:2380",
-        "URLs on which to listen for connections from other members.");
+        "URLs on which to listen for connections from other members. With --join, the member chooses the default.");
 
     public Flag<IReadOnlyList<EtcdUrl>> ListenClientUrls { get; } = flags.Urls("listen-client-urls", "http://localhost:2379",
-        "URLs on which to listen for clients. These URLs serve both gRPC and HTTP, or only gRPC if --listen-client-http-urls is "
-        + "set.");
+        "URLs on which to listen for clients. These URLs serve both gRPC and HTTP, or only gRPC if --listen-client-http-urls "
+        + "is set. With --join, the member chooses the default.");
 
     public Flag<IReadOnlyList<EtcdUrl>> ListenClientHttpUrls { get; } = flags.Urls("listen-client-http-urls", "",
         "URLs on which to listen for HTTP clients only. If set, --listen-client-urls serves only gRPC.");
@@ -56,7 +58,8 @@ internal sealed class MemberFlags(FlagReader flags)
         "Maximum number of write-ahead log files to keep; 0 keeps all. Files that are still needed are never deleted.");
 
     public Flag<bool> MemoryMlock { get; } = flags.Boolean("memory-mlock", "false",
-        "Lock the process's memory, including the database pages that it has read, so that it is not swapped out. Linux only.");
+        "Lock the process's memory, including the database pages that it has read, so that it is not swapped out. It needs "
+        + "Linux, and root or 'ulimit -l unlimited'.");
 
     public Flag<long> QuotaBackendBytes { get; } = flags.Integer("quota-backend-bytes", "0", IntegerFlagUnit.Bytes,
         "Database size in bytes at which the member raises the NOSPACE alarm and rejects writes. 0 means a quarter of the disk's "
@@ -66,18 +69,18 @@ internal sealed class MemberFlags(FlagReader flags)
         "Has no effect. It is accepted for compatibility with etcd.");
 
     public Flag<TimeSpan> BackendBatchInterval { get; } = flags.Duration("backend-batch-interval", "0",
-        "Maximum time before applied changes are committed to the database file. 0 means 100ms, or up to 2s during a steady "
+        "Time after which applied changes are committed to the database file. 0 means 100ms, or up to 2s during a steady "
         + "trickle of writes. Acknowledged writes are in the WAL either way.");
 
     public Flag<long> BackendBatchLimit { get; } = flags.Integer("backend-batch-limit", "0",
-        "Maximum number of applied changes to collect before committing them to the database file.",
+        "Number of applied changes that triggers a commit to the database file.",
         zeroMeans: "10000");
 
     public Flag<long> MaxTxnOps { get; } = flags.Unsigned("max-txn-ops", "128",
-        "Maximum number of operations in a transaction.");
+        "Maximum number of comparisons in a transaction, and of operations in each of its branches.");
 
     public Flag<long> MaxRequestBytes { get; } = flags.Unsigned("max-request-bytes", "1572864", IntegerFlagUnit.Bytes,
-        "Maximum size of a client request, in bytes.");
+        "Maximum size of a write request, in bytes. A read request may be 512 KiB larger.");
 
     public Flag<long> MemoryBytes { get; } = flags.OnlyInQuorate.Unsigned("memory-bytes", "0", IntegerFlagUnit.Bytes,
         "Memory in bytes by which the member sizes its buffers for clients and for the log. It is not a hard limit. 0 means the "
@@ -88,7 +91,8 @@ internal sealed class MemberFlags(FlagReader flags)
         validate: FlagValueParser.GetUInt32Error);
 
     public Flag<TimeSpan> GrpcKeepAliveMinTime { get; } = flags.Duration("grpc-keepalive-min-time", "5s",
-        "Minimum time between a client's keepalive pings. Clients that ping more often are disconnected.");
+        "Minimum time between a client's keepalive pings. Clients that keep pinging more often, or without an open call, are "
+        + "disconnected.");
 
     public Flag<TimeSpan> GrpcKeepAliveInterval { get; } = flags.Duration("grpc-keepalive-interval", "2h",
         "Time after which the server pings an idle client connection to check that it is alive; 0 disables these pings.");

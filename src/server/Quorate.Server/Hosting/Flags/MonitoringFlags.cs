@@ -4,7 +4,8 @@ namespace Quorate.Server.Hosting.Flags;
 internal sealed class MonitoringFlags(FlagReader flags)
 {
     public Flag<bool> EnablePprof { get; } = flags.Boolean("enable-pprof", "false",
-        "Serve diagnostic pages about the process under /debug/pprof/ on the client URLs.");
+        "Serve diagnostic pages about the process under /debug/pprof/ on the client URLs. --log-level=debug also turns them "
+        + "on.");
 
     public Flag<string> Metrics { get; } = flags.Text("metrics", "basic",
         "Level of detail of the metrics: 'basic', or 'extensive' to add histograms of gRPC call durations.");

@@ -28,8 +28,8 @@ internal sealed class SecurityFlags(FlagReader flags)
         key: ClientSection + "client-key-file");
 
     public Flag<bool> ClientCertAuth { get; } = flags.Boolean("client-cert-auth", "false",
-        "Require a valid TLS certificate from each client. With authentication enabled, the certificate's common name is the "
-        + "user name.",
+        "Require a valid TLS certificate from each client of an https URL. With authentication enabled, the certificate's "
+        + "common name is the user of gRPC calls that have no token.",
         key: ClientSection + "client-cert-auth");
 
     public Flag<string> ClientCrlFile { get; } = flags.Text("client-crl-file", "",
@@ -45,7 +45,8 @@ internal sealed class SecurityFlags(FlagReader flags)
         key: ClientSection + "allowed-hostname");
 
     public Flag<string> TrustedCaFile { get; } = flags.Text("trusted-ca-file", "",
-        "Path of the CA certificates that verify client certificates. If set, clients must present a certificate.",
+        "Path of the CA certificates that verify client certificates. If set, clients of https URLs must present a "
+        + "certificate.",
         key: ClientSection + "trusted-ca-file");
 
     public Flag<bool> AutoTls { get; } = flags.Boolean("auto-tls", "false",
@@ -69,11 +70,12 @@ internal sealed class SecurityFlags(FlagReader flags)
         key: PeerSection + "client-key-file");
 
     public Flag<bool> PeerClientCertAuth { get; } = flags.Boolean("peer-client-cert-auth", "false",
-        "Require a valid TLS certificate from each member that connects to this one.",
+        "Require a valid TLS certificate from each member that connects to an https URL of this one.",
         key: PeerSection + "client-cert-auth");
 
     public Flag<string> PeerTrustedCaFile { get; } = flags.Text("peer-trusted-ca-file", "",
-        "Path of the CA certificates that verify other members' certificates. If set, members must present a certificate.",
+        "Path of the CA certificates that verify other members' certificates. If set, members must present a certificate at "
+        + "https URLs.",
         key: PeerSection + "trusted-ca-file");
 
     public Flag<bool> PeerAutoTls { get; } = flags.Boolean("peer-auto-tls", "false",
@@ -113,9 +115,11 @@ internal sealed class SecurityFlags(FlagReader flags)
         validate: value => value == "read-only" || GoValues.TryBoolean(value, out _) ? null : "must be true, false or read-only");
 
     public Flag<IReadOnlyList<string>> Cors { get; } = flags.List("cors", "*",
-        "Comma-separated origins (scheme://host:port) whose web pages may send requests to this member (CORS); '*' allows all.",
+        "Comma-separated origins (scheme://host:port) whose web pages may send requests to this member (CORS). The members' "
+        + "own client URLs are also allowed. '*' allows all, except in requests with a client certificate.",
         validate: value => value == "*" ? null : FlagValueParser.GetUrlsError(value));
 
     public Flag<IReadOnlyList<string>> HostWhitelist { get; } = flags.List("host-whitelist", "*",
-        "Comma-separated host names that are accepted in the Host header of HTTP requests without TLS; '*' allows all.");
+        "Comma-separated host names that are accepted in the Host header of HTTP requests without TLS; '*' allows all. It "
+        + "does not apply to gRPC, or to the peer and metrics URLs.");
 }
