@@ -35,7 +35,7 @@ internal sealed class FeatureFlags(FlagReader flags)
         zeroMeans: "1000");
 
     public Flag<TimeSpan> CompactionSleepInterval { get; } = flags.Duration("compaction-sleep-interval", "0",
-        "Pause after a full batch of a compaction. It is shorter after a smaller batch.",
+        "Minimum pause after a full batch of a compaction. The minimum is lower after a smaller batch.",
         zeroMeans: "10ms");
 
     public Flag<TimeSpan> WatchProgressNotifyInterval { get; } = flags.Duration("watch-progress-notify-interval", "0",
