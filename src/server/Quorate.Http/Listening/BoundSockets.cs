@@ -16,11 +16,11 @@ internal sealed class BoundSockets(bool reusesPort) : IDisposable
 
     /// <summary>
     /// Binds the addresses of one server, each address once. Throws an <see cref="IOException"/> with etcd's message if that
-    /// fails.
+    /// fails. Different URLs with port 0 get different ports.
     /// </summary>
     public void Bind(IEnumerable<EtcdUrl> urls)
     {
-        foreach (EtcdUrl url in urls.DistinctBy(url => KeyOf(PlaceOf(url))))
+        foreach (EtcdUrl url in urls.DistinctBy(url => url is { IsUnix: false, Port: 0 } ? url.Text : KeyOf(PlaceOf(url))))
         {
             Bind(url);
         }
