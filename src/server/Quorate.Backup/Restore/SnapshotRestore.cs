@@ -26,13 +26,13 @@ internal static class SnapshotRestore
     /// <param name="path">The snapshot file, which may be a pipe; "-" for standard input.</param>
     /// <param name="bump">The number to add to the snapshot's revision; 0 to raise neither it nor the term.</param>
     /// <param name="skipsCheck">Whether to accept a file whose hash is missing or wrong.</param>
-    /// <exception cref="BackupException">The file is missing or damaged, or the bump is too large.</exception>
+    /// <exception cref="BackupException">The file is missing or damaged, or the bump is too small or too large.</exception>
     public static void Run(string path, RestoreDirectories target, NewCluster cluster, long bump, bool skipsCheck, EtcdLog log)
     {
         CopyDatabase(path, target.SnapshotDirectory, skipsCheck);
         try
         {
-            ulong term = bump > 0 ? ChooseTerm($"{target.SnapshotDirectory}/db", bump) : 0;
+            ulong term = bump > 0 ? ChooseTerm($"{target.SnapshotDirectory}/db", bump, log) : 0;
             RestoredMember.Write(LocalFileSystem.Instance, target.SnapshotDirectory, target.WalDirectory, cluster.MemberId,
                 cluster.Members, bump, log.Info);
             RestoredTerm.Write(target.WalDirectory, term);
@@ -46,14 +46,35 @@ internal static class SnapshotRestore
         target.Complete();
     }
 
-    /// <exception cref="BackupException">The bump is too large.</exception>
-    private static ulong ChooseTerm(string database, long bump)
+    /// <exception cref="BackupException">The bump is too small or too large.</exception>
+    private static ulong ChooseTerm(string database, long bump, EtcdLog log)
     {
         using Backend backend = Backend.Open(LocalFileSystem.Instance, database);
         using BoltReadTransaction transaction = backend.BeginCopy();
         long revision = SnapshotSummary.LastRow(transaction), most = HighestRevision - revision;
+        CheckShortfall(bump, revision, SnapshotSummary.Compacted(transaction), log);
         return bump <= most ? RestoredTerm.OfSnapshot(backend.ConsistentTerm, revision, bump)
             : throw BackupException.InvalidArgument($"--bump-revision must be at most {most}, or the revision would overflow");
+    }
+
+    /// <summary>
+    /// Warns if the bump, which counts from the last row, raises the revision by less than was asked, and throws if it would not
+    /// raise it at all. That happens if an older release of etcd has compacted the last deletions away.
+    /// </summary>
+    private static void CheckShortfall(long bump, long lastRow, long compacted, EtcdLog log)
+    {
+        long shortfall = compacted - lastRow;
+        if (bump <= shortfall)
+        {
+            throw BackupException.InvalidArgument($"the snapshot is at revision {compacted}, but the bump counts from its last "
+                + $"stored change, at revision {lastRow}: add {shortfall} to --bump-revision for every member");
+        }
+
+        if (shortfall > 0)
+        {
+            log.Warn("the revision rises by less than --bump-revision, because a compaction has removed the last changes",
+                ("snapshot-revision", compacted), ("effective-bump", bump - shortfall));
+        }
     }
 
     /// <summary>

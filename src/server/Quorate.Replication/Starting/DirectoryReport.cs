@@ -39,10 +39,7 @@ public sealed record DirectoryReport
     /// <summary>The index of the last entry whose effects are in the database.</summary>
     public required ulong DatabaseIndex { get; init; }
 
-    /// <summary>
-    /// The newest revision for which the database has a row of a key; 1 if there is none. That is the revision of the store at
-    /// <see cref="DatabaseIndex"/>, unless a compaction has removed the newest row.
-    /// </summary>
+    /// <summary>The revision of the store at <see cref="DatabaseIndex"/>.</summary>
     public required long Revision { get; init; }
 
     /// <summary>The version of the database format; null before 3.6.</summary>
@@ -294,7 +291,6 @@ public sealed record DirectoryReport
     private static long RevisionOf(Backend backend)
     {
         using BoltReadTransaction transaction = backend.BeginCopy();
-        return transaction.Bucket(Buckets.Key) is { } keys && keys.Cursor() is var cursor && cursor.Last()
-            ? RevisionKey.Decode(cursor.Key).Main : 1;
+        return StateDigest.CurrentRevision(backend, transaction);
     }
 }

@@ -93,6 +93,10 @@ public static class RestoredMember
         log.SaveSnapshot(new WalSnapshot(count, 1, state));
     }
 
+    /// <summary>
+    /// Counts from the last row, as etcd does, even if a compaction has removed later ones. Members that different programs
+    /// restore from one snapshot would otherwise start at different revisions.
+    /// </summary>
     private static void Bump(Backend backend, long bump, Action<string, (string Key, object? Value)[]> tell)
     {
         long latest = 1;

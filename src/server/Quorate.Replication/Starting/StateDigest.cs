@@ -53,12 +53,11 @@ internal static class StateDigest
     /// Returns the current revision of the store. The last row does not always have it, because a compaction removes that row if
     /// it is a deletion. So the revisions of compactions are considered too.
     /// </summary>
-    private static long CurrentRevision(Backend backend, BoltReadTransaction transaction)
+    public static long CurrentRevision(Backend backend, BoltReadTransaction transaction)
     {
-        BoltCursor cursor = transaction.Bucket(Buckets.Key)!.Cursor();
         byte[][] revisions =
         [
-            cursor.Last() ? cursor.Key.ToArray() : [],
+            transaction.Bucket(Buckets.Key)?.Cursor() is { } cursor && cursor.Last() ? cursor.Key.ToArray() : [],
             backend.ReadMeta(MetaKeys.ScheduledCompaction),
             backend.ReadMeta(MetaKeys.FinishedCompaction),
         ];

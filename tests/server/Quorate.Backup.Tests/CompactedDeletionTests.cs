@@ -1,0 +1,48 @@
+using Quorate.Backup.Offline;
+using Quorate.Backup.Restore;
+using Quorate.Mvcc.Backing;
+using Quorate.Server.Logging;
+using Quorate.Storage.Files;
+using Quorate.Storage.Schema;
+
+namespace Quorate.Backup.Tests;
+
+/// <summary>
+/// Tests a snapshot at revision 50 whose last row has revision 2. Older releases of etcd leave such a database when they compact
+/// at the revision of a deletion.
+/// </summary>
+public sealed class CompactedDeletionTests : IDisposable
+{
+    private readonly string _path = Directory.CreateTempSubdirectory("quorate-utl-").FullName;
+
+    public CompactedDeletionTests()
+    {
+        using Backend backend = Backend.Open(LocalFileSystem.Instance, $"{_path}/db");
+        backend.PutRow(2, 0, isTombstone: false, []);
+        backend.Put(Buckets.Meta, MetaKeys.FinishedCompaction, RevisionKey.Encode(50, 0, false));
+        backend.Commit();
+    }
+
+    public void Dispose() => Directory.Delete(_path, recursive: true);
+
+    [Fact]
+    public void The_report_on_a_directory_has_the_revision_of_the_compaction() => Assert.Equal(50, Restore(bump: 0));
+
+    [Fact]
+    public void A_bump_that_would_not_raise_the_revision_is_refused() =>
+        Assert.Contains("add 48 to --bump-revision", Assert.Throws<BackupException>(() => Restore(bump: 48)).Message);
+
+    [Fact]
+    public void A_bump_counts_from_the_last_row_as_in_etcd() => Assert.Equal(51, Restore(bump: 49));
+
+    private long Restore(long bump)
+    {
+        using (var target = RestoreDirectories.Claim($"{_path}/data", null))
+        {
+            SnapshotRestore.Run($"{_path}/db", target, new NewCluster(1, [new(1, ["http://a:2380"], "a", [], false)]), bump,
+                skipsCheck: true, EtcdLog.Default);
+        }
+
+        return DataDirectoryReader.Read($"{_path}/data", "", TimeSpan.Zero).Revision;
+    }
+}
