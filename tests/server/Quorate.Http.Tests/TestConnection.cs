@@ -11,7 +11,7 @@ namespace Quorate.Http.Tests;
 
 /// <summary>
 /// An in-memory connection to an HTTP/2 server. /length returns the length of the request body, /cookie returns the cookie
-/// header, /silent never responds, and any other path returns "hello".
+/// header, /silent never responds, /bug and /lost throw, and any other path returns "hello".
 /// </summary>
 internal sealed class TestConnection : IAsyncDisposable
 {
@@ -101,6 +101,10 @@ internal sealed class TestConnection : IAsyncDisposable
             case "/silent":
                 await Task.Delay(Timeout.Infinite, http.RequestAborted);
                 break;
+            case "/bug":
+                throw new InvalidOperationException("a bug");
+            case "/lost":
+                throw new IOException("the client has gone");
             case "/length":
                 var body = new MemoryStream();
                 await http.Request.Body.CopyToAsync(body, http.RequestAborted);

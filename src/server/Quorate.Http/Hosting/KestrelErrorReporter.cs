@@ -1,6 +1,6 @@
-using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Quorate.Diagnostics.Supervision;
+using Quorate.Http.Listening;
 
 namespace Quorate.Http.Hosting;
 
@@ -25,10 +25,9 @@ internal sealed class KestrelErrorReporter(Supervisor supervisor) : ILoggerProvi
     {
         // Report only these two events. Kestrel's other errors are caused by what a client has sent, and are no fault of the
         // server.
-        if (IsEnabled(logLevel) && eventId.Id is Unexpected or HandlerFailed
-            && exception is not (null or IOException or SocketException or OperationCanceledException or ObjectDisposedException))
+        if (IsEnabled(logLevel) && eventId.Id is Unexpected or HandlerFailed && exception is not null)
         {
-            supervisor.Report("http", exception);
+            HttpFailures.Report(supervisor, exception);
         }
     }
 

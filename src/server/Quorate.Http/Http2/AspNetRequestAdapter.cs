@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Primitives;
+using Quorate.Http.Listening;
 
 namespace Quorate.Http.Http2;
 
@@ -161,8 +162,10 @@ internal sealed class AspNetRequestAdapter : IHttpResponseFeature, IHttpResponse
 
             await CompleteAsync().ConfigureAwait(false);
         }
-        catch (Exception)
+        catch (Exception error)
         {
+            HttpFailures.Report(_stream.Account.Supervisor, error);
+
             // If the client has cancelled the request, the stream is closed already, and no reset is sent.
             Reset((int)Http2Error.Internal);
         }
