@@ -101,8 +101,10 @@ public sealed class LegacyFlagTests : IDisposable
         Assert.Equal("m", Parse(["--proxy", "off", "--discovery", "", "--debug", "--name", "m"]).Name);
         Parse(["--v2-deprecation=not-yet", "--compat-version=3.5"]).Validate();
         Parse(["--logger=capnslog", "--compat-version=3.4"]).Validate();
-        Assert.Throws<FlagException>(() => Parse(["--proxy", "on"]));
-        Assert.Throws<FlagException>(() => Parse(["--discovery=http://127.0.0.1:1/token"]));
+        Assert.StartsWith("--proxy is not supported: the v2 proxy has been removed",
+            Assert.Throws<FlagException>(() => Parse(["--proxy", "on"])).Message);
+        Assert.StartsWith("--discovery is not supported: v2 discovery has been removed",
+            Assert.Throws<FlagException>(() => Parse(["--discovery=http://127.0.0.1:1/token"])).Message);
     }
 
     private static EtcdOptions Parse(string[] arguments) =>

@@ -102,7 +102,7 @@ internal sealed class CommandLineParser
         value ??= old.TakesValue && _arguments.TryPeek(out string? next) && !next.StartsWith('-') ? _arguments.Dequeue() : "";
         if (!old.Accepts(value))
         {
-            throw Undefined(old.Name);
+            throw new FlagException(old.Refusal);
         }
 
         _result.Warn(old.Warning(value));

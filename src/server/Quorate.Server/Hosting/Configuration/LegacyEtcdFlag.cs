@@ -65,6 +65,11 @@ internal sealed record LegacyEtcdFlag
     /// </summary>
     public bool Accepts(string value) => value.Length == 0 || (Name == "proxy" ? value == "off" : Name != "discovery");
 
+    /// <summary>The error message for a value that <see cref="Accepts"/> refuses.</summary>
+    public string Refusal => Name == "proxy"
+        ? "--proxy is not supported: the v2 proxy has been removed; use `etcd grpc-proxy` or `etcd gateway` instead"
+        : "--discovery is not supported: v2 discovery has been removed; use --initial-cluster or --join instead";
+
     public string Warning(string value)
     {
         if (Flag is null)
