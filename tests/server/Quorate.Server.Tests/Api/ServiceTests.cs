@@ -222,6 +222,16 @@ public sealed class ServiceTests : IAsyncLifetime
         Assert.Equal(EtcdErrors.ServerStopped.Message, (await Assert.ThrowsAsync<EtcdException>(() => watching)).Message);
     }
 
+    [Fact]
+    public async Task The_gRPC_health_service_does_not_serve_again_if_a_defragmentation_ends_during_a_stop()
+    {
+        var service = new HealthService(new ServiceContext(_server.Member, new ApiOptions()));
+        using GatewayCallContext call = Calls.Context(CancellationToken.None);
+        service.Close();
+        service.SetServing(true);
+        Assert.Equal(HealthCheckResponse.Types.ServingStatus.NotServing, (await service.Check(new(), call)).Status);
+    }
+
     private sealed class HealthResponses : IServerStreamWriter<HealthCheckResponse>
     {
         private readonly System.Threading.Channels.Channel<HealthCheckResponse> _responses =

@@ -82,14 +82,14 @@ internal sealed class HealthService(ServiceContext services) : Health.HealthBase
 
     /// <summary>
     /// Sets the status and wakes the Watch calls. Returns false, and does nothing, if the status is the same as before. After
-    /// <c>Close</c> it always wakes them, so that they end.
+    /// <c>Close</c> it ignores SERVING, and always wakes them for NOT_SERVING, so that they end.
     /// </summary>
     private bool Change(bool isServing)
     {
         TaskCompletionSource changed;
         lock (_gate)
         {
-            if (_isServing == isServing && !_isClosed)
+            if (_isClosed ? isServing : _isServing == isServing)
             {
                 return false;
             }
