@@ -95,10 +95,29 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         Assert.Contains("""create  "/p/a"  "\xb6\xbb\x9e""", plan);
     }
 
+    [Theory]
+    [InlineData(8_900, 0)]
+    [InlineData(8_970, 1)]
+    [InlineData(500_000, 1)]
+    [InlineData(600_000, 1)]
+    public async Task A_dry_run_refuses_the_same_values_as_an_import(int bytes, int code)
+    {
+        string file = FileOf("1", new string('x', bytes));
+        string output = await RunAsync("import - --dry-run", file, code);
+
+        Assert.Equal(code == 1, output.Contains($"nothing was written: \"/p/b\", with a value of {bytes} bytes"));
+        Assert.Equal("", await StateAsync());
+        await RunAsync("import - --yes", file, code);
+    }
+
     [Fact]
-    public async Task A_dry_run_refuses_a_value_far_above_the_request_limit() =>
-        Assert.Contains("nothing was written: \"/p/b\", with a value of 600000 bytes",
-            await RunAsync("import - --dry-run", FileOf("1", new string('x', 600_000)), code: 1));
+    public async Task A_dry_run_needs_no_permission_to_write_even_near_the_request_limit()
+    {
+        await RunAllAsync("user add root:p", "user add reader:p", "role add r", "role grant-permission r read /p/ --prefix",
+            "user grant-role reader r", "auth enable");
+
+        await RunAsync("import - --dry-run --user=reader:p", FileOf(new string('x', 8_900)));
+    }
 
     [Fact]
     public async Task Only_a_complete_export_replaces_the_file()

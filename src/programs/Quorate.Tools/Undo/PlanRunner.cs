@@ -71,9 +71,7 @@ internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, Le
         var writer = new UndoWriter(live, leases.NewTtl, Output.ShowDone);
         if (!IsUnattended)
         {
-            // Nobody has agreed to a write yet, so the size of the largest step is tested with a request that only reads. That is
-            // less exact, so WriteAsync tests it again with a write request.
-            await CheckLargestAsync(writer, onlyReads: true, cancellation).ConfigureAwait(false);
+            await CheckLargestAsync(writer, isPreview: true, cancellation).ConfigureAwait(false);
         }
 
         if (_plan.FirstKubernetesKey is { } key)
@@ -106,10 +104,10 @@ internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, Le
         return context.Terminal.Keyboard!.ReadLine()?.Trim().ToUpperInvariant() is "YES" or "Y";
     }
 
-    private async Task CheckLargestAsync(UndoWriter writer, bool onlyReads, CancellationToken cancellation)
+    private async Task CheckLargestAsync(UndoWriter writer, bool isPreview, CancellationToken cancellation)
     {
         if (kind.NeedsAllToFit
-            && await writer.FindTooLargeAsync(_plan.Read(), onlyReads, cancellation).ConfigureAwait(false) is { } large)
+            && await writer.FindTooLargeAsync(_plan.Read(), isPreview, cancellation).ConfigureAwait(false) is { } large)
         {
             throw new CommandException(ExitCodes.Error, $"nothing was written: {ValueText.Of(large.Key)}, with a value of "
                 + $"{large.Then?.Value.Length ?? 0} bytes, is too large for a transaction (--max-request-bytes)");
@@ -118,7 +116,7 @@ internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, Le
 
     private async Task WriteAsync(LivePrefixClient live, UndoWriter writer, string repeat, CancellationToken cancellation)
     {
-        await CheckLargestAsync(writer, onlyReads: false, cancellation).ConfigureAwait(false);
+        await CheckLargestAsync(writer, isPreview: false, cancellation).ConfigureAwait(false);
 
         // The commands to continue and to go back are printed before the first write, because the process may be killed at
         // any time.

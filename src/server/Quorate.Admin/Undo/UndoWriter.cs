@@ -61,35 +61,53 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     /// the step is sent in a transaction that cannot write: its condition never holds, or it has no operations. The cluster then
     /// checks its size, but changes no key.
     /// </summary>
-    /// <param name="onlyReads">
-    /// Whether to send the value in a comparison instead of a put. That needs no permission to write and adds nothing to the log.
-    /// It is less exact, because a request that only reads may exceed the limit by 512 KiB.
+    /// <param name="isPreview">
+    /// Whether nobody has agreed to a write yet. A step that clearly fits then adds nothing to the log, and the user needs no
+    /// permission to write.
     /// </param>
-    public async Task<UndoStep?> FindTooLargeAsync(IEnumerable<UndoStep> steps, bool onlyReads, CancellationToken cancellation)
+    public async Task<UndoStep?> FindTooLargeAsync(IEnumerable<UndoStep> steps, bool isPreview, CancellationToken cancellation)
     {
         UndoStep largest = steps.MaxBy(SizeOf)!;
-        TxnRequest request = ToRequest([largest]);
-        if (onlyReads)
+        if (isPreview && await ClearlyFitsAsync(largest, cancellation).ConfigureAwait(false))
         {
-            request.Success.Clear();
-            request.Compare[0].Target = Compare.Types.CompareTarget.Value;
-            request.Compare[0].Value = largest.Then?.Value ?? ByteString.Empty;
-        }
-        else
-        {
-            (request.Compare[0].Result, request.Compare[0].ModRevision) = (Compare.Types.CompareResult.Less, 0);
+            return null;
         }
 
+        TxnRequest request = ToRequest([largest]);
+        (request.Compare[0].Result, request.Compare[0].ModRevision) = (Compare.Types.CompareResult.Less, 0);
         try
         {
             await live.CommitAsync(request, cancellation).ConfigureAwait(false);
             return null;
         }
-        catch (EtcdException error) when (IsTooLarge(error) || error.Kind == EtcdErrorKind.LimitExceeded)
+        catch (EtcdException error) when (IsTooLarge(error) || error.Kind == EtcdErrorKind.LimitExceeded
+            || (isPreview && error.Kind == EtcdErrorKind.PermissionDenied))
         {
             // LimitExceeded means that the prefix is full. That is no reason to stop here, because the plan's deletions may make
             // room before this step is written.
             return IsTooLarge(error) ? largest : null;
+        }
+    }
+
+    /// <summary>
+    /// Tests the size of a step with a transaction that only compares. Such a request may exceed the limit by 512 KiB, so it is
+    /// padded by that much, and by 1 KiB for the header of a log entry. A refusal proves nothing, because it may be due to that
+    /// margin or to the limit of a proxy.
+    /// </summary>
+    private async Task<bool> ClearlyFitsAsync(UndoStep step, CancellationToken cancellation)
+    {
+        ByteString[] values = [step.Then?.Value ?? ByteString.Empty, UnsafeByteOperations.UnsafeWrap(new byte[513 << 10])];
+        var request = new TxnRequest();
+        request.Compare.AddRange(
+            values.Select(value => new Compare { Key = step.Key, Target = Compare.Types.CompareTarget.Value, Value = value }));
+        try
+        {
+            await live.CommitAsync(request, cancellation).ConfigureAwait(false);
+            return true;
+        }
+        catch (EtcdException)
+        {
+            return false;
         }
     }
 
