@@ -85,6 +85,33 @@ public sealed class ImportFileTests
         Assert.InRange(input.Position, 1 << 20, 3 << 20);
     }
 
+    [Theory]
+    [InlineData("xxx")]
+    [InlineData("x\\\"")]
+    public void A_string_above_the_limit_is_not_held_in_memory(string repeated)
+    {
+        using var input = new MemoryStream(Encoding.UTF8.GetBytes(
+            "{\"prefix\":\"" + new StringBuilder().Insert(0, repeated, 6 << 20)));
+        long before = GC.GetAllocatedBytesForCurrentThread();
+
+        Assert.Contains("longer than 16", Assert.Throws<InvalidDataException>(() => ImportParser.Parse(input, 16 << 20)).Message);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 4 << 20);
+    }
+
+    [Theory]
+    [InlineData("x\\'", "x\"")]
+    [InlineData("x\\\\", "x\\")]
+    public void Long_strings_are_read_whole(string escaped, string plain) => Assert.All([Encoding.UTF8, Encoding.Unicode], each =>
+    {
+        int[] counts = [400_000, 1_500_000, 1];
+        IEnumerable<string> pairs = counts.Select((count, key) => $"{{'key':'{key}','value':'{Repeat(escaped, count)}'}}");
+        using ImportFile file = Parse($"{{'keys':[{string.Join(',', pairs)}]}}", each);
+        Assert.True(counts.Select(count => Repeat(plain, count))
+            .SequenceEqual(file.Read().Select(pair => pair.Value.ToStringUtf8())));
+
+        static string Repeat(string text, int count) => new StringBuilder().Insert(0, text, count).ToString();
+    });
+
     [Fact]
     public void The_digest_of_a_plan_is_the_hash_of_its_encoded_pairs()
     {

@@ -1,5 +1,6 @@
 using System.Text;
 using System.Text.Json;
+using Quorate.Admin.Undo;
 
 namespace Quorate.Admin.Exports;
 
@@ -15,6 +16,9 @@ internal sealed class JsonTokenReader : IDisposable
     /// value longer.
     /// </summary>
     public const int MaxTokenBytes = 256 << 20;
+
+    /// <summary>A buffer of this size grows only after the end of its token has been found.</summary>
+    private const int LargeBufferBytes = 1 << 20;
 
     private const int MaxTextBytes = 200;
     private const int MaxMessageBytes = 8 << 10;
@@ -174,16 +178,20 @@ internal sealed class JsonTokenReader : IDisposable
             Grow();
         }
 
+        _end += ReadInput(_buffer.AsSpan(_end));
+        _isAtEnd = _end < _buffer.Length;
+    }
+
+    private int ReadInput(Span<byte> target)
+    {
         try
         {
-            _end += (_transcoded ?? _input).ReadAtLeast(_buffer.AsSpan(_end), _buffer.Length - _end, throwOnEndOfStream: false);
+            return (_transcoded ?? _input).ReadAtLeast(target, target.Length, throwOnEndOfStream: false);
         }
         catch (DecoderFallbackException)
         {
             throw Invalid(BadText);
         }
-
-        _isAtEnd = _end < _buffer.Length;
     }
 
     /// <summary>Enlarges the buffer, which one incomplete token fills.</summary>
@@ -193,12 +201,47 @@ internal sealed class JsonTokenReader : IDisposable
         // the line of the token itself.
         int breaks = _buffer.AsSpan().Count((byte)'\n');
         Line += breaks;
-        if (_end >= _maxTokenBytes)
+        if (_end < LargeBufferBytes)
         {
-            throw Invalid($"a string is longer than {_maxTokenBytes >> 20} MiB, which is the limit of an import");
+            Array.Resize(ref _buffer, 2 * _end);
+        }
+        else
+        {
+            using FileStream rest = KeyValueTempFile.CreateTemporaryFile();
+            CopyRestOfString(rest);
+            int length = _end + (int)rest.Length;
+            Array.Resize(ref _buffer, Math.Max(length, Math.Min(2 * _end, _maxTokenBytes)));
+            rest.Position = 0;
+            rest.ReadExactly(_buffer.AsSpan(_end..length));
+            _end = length;
         }
 
-        Array.Resize(ref _buffer, 2 * _end);
         Line -= breaks;
+    }
+
+    /// <summary>
+    /// Copies blocks of the input to a file until one has a quote that is not escaped, or the input ends. A string that is too
+    /// long is thus refused without holding it in memory.
+    /// </summary>
+    private void CopyRestOfString(FileStream file)
+    {
+        byte[] block = new byte[1 << 16];
+        bool isEscaped = int.IsOddInteger(_end - _buffer.AsSpan().TrimEnd((byte)'\\').Length);
+        for (bool hasEnded = false; !hasEnded;)
+        {
+            if (_end + file.Position >= _maxTokenBytes)
+            {
+                throw Invalid($"a string is longer than {_maxTokenBytes >> 20} MiB, which is the limit of an import");
+            }
+
+            Span<byte> read = block.AsSpan(0, ReadInput(block));
+            file.Write(read);
+            hasEnded = read.Length < block.Length;
+            foreach (byte next in read)
+            {
+                hasEnded |= next == '"' && !isEscaped;
+                isEscaped = next == '\\' && !isEscaped;
+            }
+        }
     }
 }
