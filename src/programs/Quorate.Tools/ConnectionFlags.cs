@@ -101,6 +101,13 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     public static bool HasOwnAuthorities(FlagSet flags) =>
         new[] { CaCert, ProfileFile, SecretFile }.Any(file => flags.Get(file).Length > 0);
 
+    /// <summary>
+    /// Whether the variable of a flag is ignored in favour of --profile on the command line. A secret takes precedence over a
+    /// profile, so its variable would make the command run as root, instead of as the user that was asked for.
+    /// </summary>
+    public static bool YieldsToProfile(FlagSet flags, FlagSet.Flag flag) =>
+        flag == SecretFile && flags.IsOnCommandLine(ProfileFile) && flags.Get(ProfileFile).Length > 0;
+
     /// <summary>Returns the environment variable of a flag.</summary>
     public static string Variable(string flag) => "ETCDCTL_" + flag.ToUpperInvariant().Replace('-', '_');
 

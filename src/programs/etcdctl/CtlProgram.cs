@@ -178,7 +178,8 @@ internal static class CtlProgram
 
     /// <summary>
     /// Sets flags from the ETCDCTL_ variables. If a flag is also on the command line, Go's etcdctl fails, and so does this
-    /// method, by returning false. A flag that only Quorate has overrides its variable instead.
+    /// method, by returning false. A flag that only Quorate has overrides its variable instead. The "cluster" commands work on
+    /// the secret itself, so they read its variable even beside --profile.
     /// </summary>
     private static bool ReadEnvironment(FlagSet flags, IReadOnlyDictionary<string, string> environment, CtlCommand command)
     {
@@ -204,7 +205,8 @@ internal static class CtlProgram
                     + "(either unset environment variable or disable flag))", variable);
                 return false;
             }
-            else if (!flags.IsSet(flag) && value.Length > 0 && flags.Accepts(flag.Name, value))
+            else if (!flags.IsSet(flag) && value.Length > 0 && flags.Accepts(flag.Name, value)
+                && (command.Words[0] == "cluster" || !ConnectionFlags.YieldsToProfile(flags, flag)))
             {
                 flags.Set(flag.Name, value);
             }

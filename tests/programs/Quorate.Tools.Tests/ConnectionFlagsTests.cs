@@ -75,6 +75,11 @@ public sealed class ConnectionFlagsTests
         await Assert.ThrowsAsync<CommandException>(() => ReadAsync("undo", ("ETCDCTL_INSECURE_TRANSPORT", "never")));
     }
 
+    [Fact]
+    public async Task Etcdutl_prefers_a_profile_on_its_command_line_to_the_variable_of_the_secret() =>
+        Assert.Contains("absent.profile", (await Assert.ThrowsAsync<CommandException>(() =>
+            ReadAsync("undo --endpoints=a:1 --profile=absent.profile", ("ETCDCTL_CLUSTER_SECRET", "absent.secret")))).Message);
+
     [Theory]
     [InlineData(":9379", true)]
     [InlineData("http://:9379", true)]

@@ -81,6 +81,18 @@ public sealed class SecretCommandTests : IDisposable
         Assert.Equal(before, ReadAll());
     }
 
+    [Theory]
+    [InlineData("get a", "absent.profile")]
+    [InlineData("cluster issue a", "absent.secret")]
+    public async Task A_profile_overrides_the_variable_of_the_secret_unless_the_command_needs_that(string command, string read)
+    {
+        (_, _, string error) = await InProcessEtcdctl.RunAsync(
+            [.. command.Split(' '), $"--endpoints=unix:{_directory}/s", $"--profile={_directory}/absent.profile"],
+            environment: ("ETCDCTL_CLUSTER_SECRET", $"{_directory}/absent.secret"));
+
+        Assert.Contains(read, error);
+    }
+
     private X509Certificate2 Read(string path) => X509CertificateLoader.LoadCertificateFromFile(Path.Combine(_directory, path));
 
     private string[] ReadAll() => [.. Directory.GetFileSystemEntries(_directory).Order().Select(File.ReadAllText)];

@@ -22,7 +22,7 @@ internal static class ConnectionFlagReader
         foreach (FlagSet.Flag flag in ConnectionFlags.Define().Where(flag => !flags.IsSet(flag.Name) && flag.Name != overruled))
         {
             string variable = ConnectionFlags.Variable(flag.Name);
-            if (environment(variable) is not { Length: > 0 } value)
+            if (environment(variable) is not { Length: > 0 } value || ConnectionFlags.YieldsToProfile(flags, flag))
             {
                 continue;
             }

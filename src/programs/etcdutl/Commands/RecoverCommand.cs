@@ -110,8 +110,8 @@ internal static class RecoverCommand
                 ? ConnectionFlags.WarnOfExpiry(new ClientProfile(profile)) : null);
         return (issued ?? settings.ReadTls())?.Client ?? TlsClient.Default;
 
-        string PathOf(Flag<string> flag) =>
-            flags.IsSet(flag) ? flags.Get(flag) : Environment.GetEnvironmentVariable(ConnectionFlags.Variable(flag.Name)) ?? "";
+        string PathOf(Flag<string> flag) => flags.IsSet(flag) || ConnectionFlags.YieldsToProfile(flags, flag)
+            ? flags.Get(flag) : Environment.GetEnvironmentVariable(ConnectionFlags.Variable(flag.Name)) ?? "";
     }
 
     private static void Print(IEnumerable<string> lines) => Console.Out.WriteLine(string.Join('\n', lines));
