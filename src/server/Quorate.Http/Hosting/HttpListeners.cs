@@ -12,6 +12,7 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
+using Quorate.Http.Http2;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
 using Quorate.Server.Hosting;
@@ -159,6 +160,10 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
         kestrel.AddServerHeader = false;
         kestrel.AllowSynchronousIO = false;
         kestrel.Limits.MaxRequestBodySize = null;
+
+        // Headers that fit into HTTP/2's limit, which adds 32 bytes for each field, must fit here too.
+        kestrel.Limits.MaxRequestHeadersTotalSize = HpackDecoder.MaxListSize;
+        kestrel.Limits.MaxRequestHeaderCount = HpackDecoder.MaxListSize / 32;
         kestrel.Limits.MinRequestBodyDataRate = null;
         kestrel.Limits.MinResponseDataRate = null;
         kestrel.Limits.RequestHeadersTimeout = s_headerTime;
