@@ -43,7 +43,7 @@ public static class EtcdClientConfiguration
             // fall back to its default endpoint on localhost.
             bool isEmpty = section.GetChildren().Any(each => each.Key.Equals(Endpoints, StringComparison.OrdinalIgnoreCase))
                 || given?.Trim() is "";
-            return isEmpty && options is { Endpoints.Count: 0, DiscoveryDomain: null }
+            return isEmpty && options is { Endpoints.Count: 0, DiscoveryDomain: null, Profile: null or "" }
                 ? throw new ArgumentException("the connection string or the list of endpoints is empty") : options;
         }
         catch (ArgumentException error)

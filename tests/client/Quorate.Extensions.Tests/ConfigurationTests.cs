@@ -121,6 +121,7 @@ public sealed class ConfigurationTests
     [InlineData("ConnectionString:0=http://a:1", "\"etcd:ConnectionString\" must be one value")]
     [InlineData("Endpoints=http://a:1;Endpoints:0=http://b:2", "both as one value and as a list")]
     [InlineData("Endpoints=", "is empty")]
+    [InlineData("Endpoints=;Profile=", "is empty")]
     [InlineData("ConnectionString=", "is empty")]
     public void An_etcd_client_setting_in_IConfiguration_is_rejected_if_it_is_unknown_or_empty_or_wrongly_nested(
         string section, string message) =>
@@ -132,6 +133,10 @@ public sealed class ConfigurationTests
     public void Endpoints_from_a_later_configuration_provider_override_earlier_ones(
         string earlier, string later) => Assert.Equal(["http://b:2"],
         new ConfigurationBuilder().AddCommandLine([earlier]).AddCommandLine([later]).Build().GetEtcdClientOptions().Endpoints);
+
+    [Fact]
+    public void A_profile_identifies_the_cluster_beside_empty_endpoints() =>
+        Assert.Equal("app.profile", OptionsOf("Endpoints=;Profile=app.profile").Profile);
 
     [Fact]
     public void An_empty_connection_string_is_an_error() => Assert.Throws<InvalidOperationException>(() =>
