@@ -23,13 +23,13 @@ internal sealed class ClusterInitCommand(CtlContext context) : IAsyncDisposable
     private static readonly Flag<string> s_profileOut = Flag.Text("profile-out", "admin.profile",
         "With --cluster-secret, where to write a profile for root, unless that file exists; empty for nowhere");
     private static readonly Flag<TimeSpan> s_wait = Flag.Duration("wait", "2m",
-        "How long to wait for all members to start and become voters");
+        "How long to wait for the members to start and the voters to join");
 
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("cluster init", "[options]",
-            "Creates a cluster from members that were started with \"etcd --join\" and have no data yet, and waits until all of "
-            + "them are voting members. Only waits if the cluster already exists",
+            "Creates a cluster from members that were started with \"etcd --join\" and have no data yet, and waits until its "
+            + "voters have joined. Only waits if the cluster already exists",
             "etcdctl --endpoints=http://10.0.0.1:2379 cluster init", flags => flags.Add(s_size, s_profileOut, s_wait),
             InitAsync),
     ];
@@ -139,15 +139,11 @@ internal sealed class ClusterInitCommand(CtlContext context) : IAsyncDisposable
         // not asked estimates the number as --size minus the learners that have started, which are those that have a name.
         long expected = _voters > 0 ? _voters
             : context.Flags.Get(s_size) - listed.Members.Count(member => member is { IsLearner: true, Name.Length: > 0 });
-        if (voters.Length < expected)
+        bool isShort = voters.Length < expected;
+        if (_voters > 0 ? isShort : (isShort || waiting.Length > 0) && !await HasIdleSpareAsync(voters).ConfigureAwait(false))
         {
             string count = $"{voters.Length} of {expected} voters have joined ({string.Join(", ", voters)})";
-            return string.Join("; ", waiting.Prepend(count));
-        }
-
-        if (_voters == 0 && waiting.Length > 0)
-        {
-            return string.Join("; ", waiting);
+            return string.Join("; ", isShort ? waiting.Prepend(count) : waiting);
         }
 
         Printer printer = context.Printer;
@@ -207,6 +203,20 @@ internal sealed class ClusterInitCommand(CtlContext context) : IAsyncDisposable
         }
 
         return status == HttpStatusCode.BadRequest ? throw new CommandException(ExitCodes.Error, text) : text;
+    }
+
+    /// <summary>Whether a spare finds all the seats of its --voters taken, so that no further host will become a voter.</summary>
+    private async Task<bool> HasIdleSpareAsync(string[] voters)
+    {
+        try
+        {
+            ClusterVerdict verdict = await _client!.GetVerdictAsync().ConfigureAwait(false);
+            return verdict.Placement.Spares.Any(spare => spare.Voters > 0 && spare.Voters <= voters.Length);
+        }
+        catch (EtcdException)
+        {
+            return false;
+        }
     }
 
     /// <summary>

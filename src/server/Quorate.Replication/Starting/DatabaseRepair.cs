@@ -77,9 +77,13 @@ internal sealed class DatabaseRepair(MemberOptions options, IPeerTransport trans
         foreach (Entry entry in entries.Where(entry => entry.Type == EntryType.ConfChange))
         {
             ConfChange change = RaftWire.DecodeConfChange(entry.Data);
-            members.RemoveAll(member => member.Id == change.NodeId);
-            if (change.Type != ConfChangeType.RemoveNode && change.Context.Length > 0)
+            if (change.Type == ConfChangeType.RemoveNode)
             {
+                members.RemoveAll(member => member.Id == change.NodeId);
+            }
+            else if (change.Context.Length > 0)
+            {
+                // The member keeps its earlier URLs too, because a promotion names none, and an update may have been rejected.
                 members.Add(ClusterMember.FromJson(change.Context.Span));
             }
         }

@@ -57,6 +57,40 @@ public sealed class JoinUnderLoadTests : IAsyncDisposable
         await voters.AssertSafeAsync(fewest: 2, last: Members);
     }
 
+    [Fact]
+    public async Task The_founder_repairs_its_database_from_members_that_were_promoted()
+    {
+        await FoundAsync("m1", "m2", "m3");
+        await using var load = new WriteLoad([.. Members], writers: 2);
+        await load.MoreAsync(20);
+
+        await Members[0].Program!.StopAsync();
+        using (FileStream database = File.OpenWrite(Path.Combine(Members[0].DataDirectory, "member", "snap", "db")))
+        {
+            database.SetLength(9000);
+        }
+
+        Members[0].Restart();
+        await _cluster.HealthyAsync();
+        Assert.Contains("took the database of another member", Members[0].Program!.Output);
+        await AssertWholeAsync(load);
+    }
+
+    [Fact]
+    public async Task A_repeated_cluster_init_does_not_wait_for_spares_to_vote()
+    {
+        ClusterMember[] hosts = [.. Enumerable.Range(1, 4).Select(number => Create($"m{number}"))];
+        foreach (ClusterMember host in hosts)
+        {
+            host.ExtraArguments.Add("--voters=3");
+            host.Join(hosts);
+        }
+
+        Assert.Contains("initialized", await Ctl.To(hosts).RunAsync("cluster", "init", "--size=4"));
+        Assert.Contains("already exists", await Ctl.To(hosts).RunAsync("cluster", "init", "--wait=40s"));
+        Assert.Contains("already exists", await Ctl.To(hosts[0]).RunAsync("cluster", "init", "--size=4", "--wait=40s"));
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
