@@ -11,7 +11,8 @@ internal static class CommonFlags
     /// The output format of the commands that etcd has too. As in Go's tools, an unsupported format is refused only when the
     /// result is printed.
     /// </summary>
-    public static readonly Flag<string> Format = AnyFormat("simple", "json", "fields", "table", "protobuf");
+    public static readonly Flag<string> Format = AnyFormat("simple", "json", "fields", "table", "protobuf")
+        .WithHelp("Output format: simple, json, fields, table or protobuf; not every command supports each");
 
     /// <summary>Replaces <see cref="Format"/> in a command, which then refuses other formats before it starts.</summary>
     public static readonly Flag<string> SimpleOrJson = OnlyFormats("simple", "json");

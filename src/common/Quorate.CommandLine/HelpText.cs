@@ -77,7 +77,8 @@ public static class HelpText
             string words = string.Join(' ', group);
             string what = table.Sections.SelectMany(section => section.Words).First(each => each.Word == group[0]).Description;
             text.Append(CultureInfo.InvariantCulture, $"{what}\n\nUsage:\n  {table.Program} {words} [command]\n\nCommands:\n");
-            text.Append(Columns(table.Under(group).Select(command => (command.Words[group.Count], command.Description))));
+            text.Append(Columns(table.Under(group)
+                .Select(command => (string.Join(' ', command.Words.Skip(group.Count)), command.Description))));
         }
 
         string path = string.Join(' ', [table.Program, .. group]);

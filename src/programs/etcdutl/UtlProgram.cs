@@ -189,5 +189,7 @@ internal static class UtlProgram
     }
 
     private static FlagSet GlobalFlags() =>
-        new FlagSet().Add(CommonFlags.AnyFormat("simple", "json", "fields", "table"), UtlContext.LockTimeout, CommonFlags.Help);
+        new FlagSet().Add(CommonFlags.AnyFormat("simple", "json", "fields", "table")
+            .WithHelp("Output format of snapshot status, hashkv and backup list: simple, json, fields or table"),
+            UtlContext.LockTimeout, CommonFlags.Help);
 }

@@ -235,6 +235,10 @@ public sealed class OutputTests : IAsyncLifetime
         Assert.EndsWith("for a list of global command-line options (applies to all commands).\n", output);
     }
 
+    [Fact]
+    public async Task The_help_of_a_group_lists_nested_commands_with_all_their_words() =>
+        Assert.Matches("\n  secret new +Creates .*\n  secret rotate +Replaces ", (await RunAsync("cluster --help")).Output);
+
     [Theory]
     [InlineData("0", 0)]
     [InlineData("10", 10)]

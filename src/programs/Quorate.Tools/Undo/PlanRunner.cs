@@ -132,7 +132,8 @@ internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, Le
         catch (EtcdException error) when (error.Kind is EtcdErrorKind.LimitExceeded or EtcdErrorKind.NoSpace)
         {
             throw new CommandException(ExitCodes.Error, $"{error.Message}\n"
-                + $"Raise the limit or the quota, and continue with the first command above. {kind.SpaceAdvice}");
+                + "Raise the limit, the quota or the members' memory, whichever is used up, and continue with the first command "
+                + $"above. {kind.SpaceAdvice}");
         }
         finally
         {
