@@ -41,6 +41,7 @@ internal sealed class WatchReader : IDisposable
     private int _tokens;
     private int _isDisposed;
     private bool _isStarted;
+    private bool _needsFragments;
 
     /// <summary>
     /// The timestamp at which the latest stream was opened, if its member had no leader; null if it requires a leader.
@@ -241,6 +242,7 @@ internal sealed class WatchReader : IDisposable
             Group = route.Connection.ChoosesWatchIds ? StreamGroup.Isolated() : Group,
             IsWaiting = !ReportsCreation,
             WasDisplaced = wasDisplaced,
+            NeedsFragments = _needsFragments,
         };
         CallInvoker calls = _subscription is null ? route.Connection.Streams : route.Connection.Through(_subscription);
 
@@ -316,7 +318,8 @@ internal sealed class WatchReader : IDisposable
             return new WatchResponse { Header = response.Header, Canceled = true, CancelReason = EtcdErrors.Compacted.Message };
         }
 
-        (_isStarted, _failures, _refusals, _tokens) = (true, 0, 0, 0);
+        // etcd can be silent for long while it builds fragments, so such a watch keeps the patience that its failures gave it.
+        (_isStarted, _failures, _refusals, _tokens) = (true, response.Created && _needsFragments ? _failures : 0, 0, 0);
         if (!response.Created)
         {
             // A progress report for a whole shared stream may not apply to this watch. WatchProgressTracker decides whether it
@@ -490,6 +493,7 @@ internal sealed class WatchReader : IDisposable
         }
 
         _stream?.Dispose();
-        (Group, _stream, _subscription) = (_subscription?.Group ?? Group, null, null);
+        (Group, _needsFragments) = (_subscription?.Group ?? Group, _subscription?.NeedsFragments ?? _needsFragments);
+        (_stream, _subscription) = (null, null);
     }
 }

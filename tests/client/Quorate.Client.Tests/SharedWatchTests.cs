@@ -58,7 +58,7 @@ public sealed class SharedWatchTests : MemberTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public async Task A_slow_reader_holds_back_the_member_on_one_stream_of_its_own(int siblings)
+    public async Task A_slow_reader_is_cancelled_once_and_then_holds_back_the_member_on_a_stream_of_its_own(int siblings)
     {
         await using var client = new EtcdClient(Counted with { WatchBufferBytes = 96_000 });
         await using EtcdWatch? sibling = siblings > 0 ? await client.StartWatchAsync("other") : null;
@@ -74,14 +74,14 @@ public sealed class SharedWatchTests : MemberTests
                 written.Add(await Etcd.PutAsync("k", new byte[1000]));
             }
 
-            await Eventually.HoldsAsync(() => Server.WatcherCount == (burst == 5 ? 1 : 1 + siblings));
+            await Eventually.HoldsAsync(() => Server.WatcherCount == (burst == 5 ? 0 : 1) + siblings);
             foreach (long revision in written)
             {
                 Assert.Equal(revision, await events.MoveNextAsync() ? events.Current.Pair.ModRevision : 0);
             }
         }
 
-        Assert.Equal(1 + siblings, _streams.Count);
+        Assert.Equal(2, _streams.Count);
     }
 
     [Fact]
@@ -94,7 +94,7 @@ public sealed class SharedWatchTests : MemberTests
             // The second event fills the watch's share of the limit, so the third makes it leave its stream.
             EtcdWatch slow = await client.StartWatchAsync($"{number}");
             List<long> written = [];
-            while (written.Count < 3)
+            while (written.Count < 4)
             {
                 written.Add(await Etcd.PutAsync($"{number}", new byte[1000]));
             }
@@ -124,19 +124,24 @@ public sealed class SharedWatchTests : MemberTests
     public async Task A_slow_reader_is_cancelled_if_the_limit_has_no_room_for_its_window()
     {
         await using var client = new EtcdClient(Counted with { WatchBufferBytes = 96_000 });
-        var from = new WatchOptions { StartRevision = await Etcd.PutAsync("other", "") };
-        EtcdWatch[] watches = [await client.StartWatchAsync("k"), await client.StartWatchAsync("k", from)];
-        List<long> written = [];
-        while (written.Count < 10)
-        {
-            written.Add(await Etcd.PutAsync("k", new byte[1000]));
-        }
+        EtcdWatch[] watches = [await client.StartWatchAsync("k"), await client.StartWatchAsync("k")];
+        IAsyncEnumerator<WatchEvent>[] readers =
+            [.. watches.Select(watch => watch.SelectMany(batch => batch.Events).GetAsyncEnumerator())];
 
-        await Eventually.HoldsAsync(() => Server.WatcherCount == 1);
-        foreach (EtcdWatch watch in watches)
+        // The first burst cancels both watches. Each then catches up alone on a stream, but only one of them may pause.
+        foreach ((int burst, int remaining) in ((int, int)[])[(4, 0), (10, 1)])
         {
-            Assert.Equal(written, await watch.SelectMany(batch => batch.Events).Select(change => change.Pair.ModRevision)
-                .Take(written.Count).ToListAsync());
+            List<long> written = [];
+            while (written.Count < burst)
+            {
+                written.Add(await Etcd.PutAsync("k", new byte[1000]));
+            }
+
+            await Eventually.HoldsAsync(() => Server.WatcherCount == remaining);
+            foreach ((var events, long revision) in readers.SelectMany(_ => written, (events, revision) => (events, revision)))
+            {
+                Assert.Equal(revision, await events.MoveNextAsync() ? events.Current.Pair.ModRevision : 0);
+            }
         }
     }
 

@@ -1,6 +1,8 @@
+using Google.Protobuf;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Client.Watching;
 using Quorate.Protocol;
+using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Client.Tests;
 
@@ -101,7 +103,7 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     {
         (DrivenWatches.Stream stream, EtcdWatch watch) = await OpenAsync(revision: 12);
         WatchCreateRequest rewound = (await stream.ReceiveAsync()).CreateRequest;
-        Assert.Equal(10, rewound.StartRevision);
+        Assert.Equal(0, rewound.StartRevision);
         await stream.ConfirmAsync(rewound.WatchId, 10);
         await stream.PutAsync(rewound.WatchId, "first", 11);
         await stream.PutAsync(rewound.WatchId, "first", 12);
@@ -110,19 +112,64 @@ public sealed class WatchProtocolTests : IAsyncLifetime
         Assert.Equal(12, (await watch.FirstAsync()).Revision);
     }
 
-    [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public async Task A_watch_goes_on_if_its_successor_meets_an_expired_token_or_a_compaction(bool isCompacted)
+    [Fact]
+    public async Task A_watch_continues_if_its_successor_meets_an_expired_token()
     {
         (DrivenWatches.Stream stream, EtcdWatch watch) = await OpenAsync(revision: 11);
-        long id = (await AdvanceUntilAsync(stream.DropChecksAsync())).CreateRequest.WatchId;
-        await (isCompacted ? stream.ConfirmAsync(id, 11) : stream.RefuseAsync(EtcdErrors.InvalidAuthToken.Message));
-        await (isCompacted ? stream.SendAsync(new() { WatchId = id, Canceled = true, CompactRevision = 11 }, 0)
-            : Task.CompletedTask);
+        await AdvanceUntilAsync(stream.DropChecksAsync());
+        await stream.RefuseAsync(EtcdErrors.InvalidAuthToken.Message);
 
         await stream.PutAsync(1, "first", 11);
         Assert.Equal(11, (await watch.FirstAsync()).Revision);
+    }
+
+    [Fact]
+    public async Task A_successor_that_is_ahead_takes_over_only_when_the_gap_has_been_delivered()
+    {
+        (DrivenWatches.Stream stream, EtcdWatch watch) = await OpenAsync(revision: 12);
+        long successor = (await stream.AcceptAsync(13)).WatchId;
+        (long Id, long Revision)[] events =
+            [(successor, 14), (1, 12), (1, 13), (successor, 15), (1, 14), (1, 15), (1, 16), (successor, 16), (successor, 17)];
+        foreach ((long id, long revision) in events)
+        {
+            await stream.PutAsync(id, "first", revision);
+        }
+
+        Assert.Equal(1, (await stream.DropChecksAsync()).CancelRequest.WatchId);
+        Assert.Equal([12, 13, 14, 15, 16],
+            await watch.Select(batch => batch.Revision).TakeWhile(revision => revision < 17).ToListAsync());
+    }
+
+    [Fact]
+    public async Task A_watch_asks_for_fragments_only_after_a_message_was_too_large()
+    {
+        await using EtcdClient unlimited = _client;
+        _client = new EtcdClient(unlimited.Options with { MaxReceiveBytes = 1000 });
+        Task<EtcdWatch> starting = StartAsync("k");
+        DrivenWatches.Stream stream = await _watches.NextAsync();
+        Assert.False((await stream.AcceptAsync(10)).Fragment);
+
+        _ = (await starting).FirstAsync().AsTask();
+        await stream.PutAsync(1, new string('k', 2000), 11);
+        WatchCreateRequest again = await (await _watches.NextAsync()).AcceptAsync(11);
+        Assert.Equal((true, 11), (again.Fragment, again.StartRevision));
+    }
+
+    [Theory]
+    [InlineData(10, false)]
+    [InlineData(2000, true)]
+    public async Task A_replay_above_the_memory_limit_continues_in_fragments_if_its_events_are_large(int length, bool expected)
+    {
+        await using EtcdClient roomy = _client;
+        _client = new EtcdClient(roomy.Options with { WatchBufferBytes = 600_000 });
+        (DrivenWatches.Stream stream, EtcdWatch watch) = await OpenAsync();
+        var key = ByteString.CopyFrom(new byte[length]);
+        var replay = new WatchResponse { WatchId = 1 };
+        replay.Events.Add(Enumerable.Range(11, 1_000_000 / length)
+            .Select(revision => new Event { Kv = new KeyValue { Key = key, ModRevision = revision } }));
+        _ = watch.LastAsync().AsTask();
+        await stream.SendAsync(replay, 1_000_000);
+        Assert.Equal(expected, (await (await _watches.NextAsync()).AcceptAsync(1_000_000)).Fragment);
     }
 
     [Fact]
@@ -141,10 +188,10 @@ public sealed class WatchProtocolTests : IAsyncLifetime
         await replay.SendAsync(new() { WatchId = -1 }, 10);
 
         WatchCreateRequest moved = (await settled.DropChecksAsync()).CreateRequest;
-        Assert.Equal(10, moved.StartRevision);
+        Assert.Equal(0, moved.StartRevision);
         await replay.PutAsync(1, "first", 11);
         Assert.Equal(11, await NextAsync());
-        await settled.ConfirmAsync(moved.WatchId, 11);
+        await settled.ConfirmAsync(moved.WatchId, 10);
         await settled.PutAsync(moved.WatchId, "first", 11);
         await settled.PutAsync(moved.WatchId, "first", 12);
         Assert.Equal(12, await NextAsync());
@@ -156,9 +203,9 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     [Fact]
     public async Task A_stream_that_drops_progress_requests_keeps_its_watches_but_gets_no_new_one()
     {
-        (DrivenWatches.Stream overdue, EtcdWatch old) = await OpenAsync();
+        (DrivenWatches.Stream overdue, EtcdWatch old) = await OpenAsync(revision: 11);
         await AdvanceUntilAsync(overdue.DropChecksAsync());
-        Task<EtcdWatch> starting = StartAsync("new");
+        Task<EtcdWatch> starting = StartAsync("new", revision: 13);
         await (await _watches.NextAsync()).AcceptAsync(12);
         Assert.Equal(12, (await starting).Revision);
 

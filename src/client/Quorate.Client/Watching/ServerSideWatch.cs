@@ -27,7 +27,10 @@ internal sealed class ServerSideWatch(SharedWatchStream stream, WatchSubscriptio
 
     public long Id { get; set; }
 
-    /// <summary>The first revision for which the member sends events; 0 until the watch is confirmed.</summary>
+    /// <summary>
+    /// The first revision for which the member sends events; 0 until the watch is confirmed. For a successor, it advances past
+    /// the events that arrive before it takes over, since those are dropped.
+    /// </summary>
     public long Start { get; set; }
 
     /// <summary>

@@ -144,6 +144,9 @@ internal sealed class SharedWatchStream
         return _progress.Remove(watch);
     }
 
+    /// <inheritdoc cref="WatchProgressTracker.ReachedBy"/>
+    public ResponseHeader? ReachedBy(ServerSideWatch watch) => _progress.ReachedBy(watch);
+
     /// <summary>
     /// Requests a progress report for a watch. A server that does not echo the client's watch ids is etcd's proxy, which sends no
     /// reports. There a waiting reader gets a substitute with the revision 0, which tells a cache to check its range with a read
@@ -169,14 +172,17 @@ internal sealed class SharedWatchStream
         {
             while (await _call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
             {
+                WatchResponse response = _call.ResponseStream.Current;
                 Task? pause;
                 lock (_streams.Lock)
                 {
-                    Receive(_call.ResponseStream.Current);
+                    Receive(response);
                     _streams.Memory.EnforceLimit();
                     pause = _streams.Memory.PauseOf(this);
                 }
 
+                // The call keeps its last message during a pause, and with it the events that were read or dropped.
+                response.Events.Clear();
                 await (pause ?? Task.CompletedTask).ConfigureAwait(false);
             }
         }
@@ -219,13 +225,6 @@ internal sealed class SharedWatchStream
 
         ServerSideWatch? watch = _confirmed.GetValueOrDefault(response.WatchId);
         _progress.Note(response, watch, _confirmations);
-        if (watch?.Owner is { IsFull: true, Purpose: WatchPurpose.Events } slow && response.Events.Count > 0)
-        {
-            // This watch's reader is too slow, so let it catch up on another stream. Watches of caches and locks are not
-            // moved, because their owners would have to read their state again.
-            slow.Lose(watch, nextGroup: StreamGroup.CatchingUp);
-        }
-
         watch?.Owner?.Receive(watch, response);
         if (Count == 1 && watch?.Owner is { NeedsPause: true } lone && lone.Stream == this)
         {
@@ -235,14 +234,9 @@ internal sealed class SharedWatchStream
         if (_awaitsReport && response is { Canceled: false, Events.Count: 0 })
         {
             (_failures, _awaitsReport, IsOverdue) = (IsOverdue ? _failures : 0, false, false);
-            if (Group != StreamGroup.Settled)
-            {
-                // The member reports progress, so this stream's watches have caught up and can settle. If the member sends a
-                // separate report for each watch, each subscription knows its own position already, so 0 is passed as the
-                // revision reached.
-                _confirmed.Values.ToList().ForEach(caughtUp => caughtUp.Owner?.Settle(
-                    response.WatchId == AllWatches ? _progress.ReachedBy(caughtUp)?.Revision : 0, _revision));
-            }
+
+            // The member reports progress, so this stream's watches have caught up.
+            _confirmed.Values.Where(each => each.Owner?.IsSettled == false).ToList().ForEach(each => each.Owner?.Settle());
         }
     }
 
@@ -353,7 +347,7 @@ internal sealed class SharedWatchStream
         }
         else if (!_creations.IsWaiting)
         {
-            _confirmed.Values.ToList().ForEach(watch => watch.Owner?.Rewind(watch, _revision));
+            _confirmed.Values.ToList().ForEach(watch => watch.Owner?.Rewind(_revision));
         }
     }
 
@@ -404,13 +398,16 @@ internal sealed class SharedWatchStream
         {
             Close();
 
-            // An error about a message that is too large does not say which watch it was for. So spread the watches over several
-            // new streams, and repeat that at each failure, until the culprit is alone on its stream and only it fails.
-            StreamGroup[]? groups = _added > 1 && failure?.Is(ErrorTraits.TooLarge) == true
-                ? [.. Enumerable.Range(0, SearchGroups).Select(_ => StreamGroup.Isolated())] : null;
+            // An error about a message that is too large does not say which watch it was for. So all watches ask for fragments,
+            // and are spread over several new streams. If fragments do not help, that repeats until the culprit is alone on its
+            // stream, and only it fails.
             ServerSideWatch[] watches = [.. _confirmed.Values, .. _creations.Pending];
+            bool mayHelp = _added > 1 || watches.Any(watch => watch.Owner?.NeedsFragments == false);
+            StreamGroup[]? groups = mayHelp && failure?.Is(ErrorTraits.TooLarge) == true
+                ? [.. Enumerable.Range(0, SearchGroups).Select(_ => StreamGroup.Isolated())] : null;
             for (int index = 0; index < watches.Length; index++)
             {
+                watches[index].Owner?.NeedsFragments |= groups is not null;
                 watches[index].Owner?.Lose(watches[index], groups is null ? failure : null, groups?[index % SearchGroups]);
             }
         }

@@ -74,7 +74,7 @@ internal sealed class WatchCreateQueue(Action<WatchRequest> send, Action<ServerS
         {
             if (!watch.IsRemoved)
             {
-                (watch.Request.WatchId, watch.Request.Fragment) = (watch.Id, true);
+                watch.Request.WatchId = watch.Id;
 
                 // Members echo the id that the client chose for a watch. Until this server has done so (EchoesIds), it may be
                 // etcd's proxy, which ignores progress requests. So also ask for periodic progress notifications, which keep the

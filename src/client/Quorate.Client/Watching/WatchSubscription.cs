@@ -27,12 +27,8 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     /// </summary>
     private const int BufferDivisor = 16;
 
-    /// <summary>
-    /// When a watch is moved, a second one, its successor, is created at the member. This is how long the successor must exist
-    /// before it replaces the current watch, unless it delivers events earlier. A member first confirms a watch whose start
-    /// revision is compacted, and cancels it only later; etcd checks for that every 100 ms.
-    /// </summary>
-    private static readonly TimeSpan s_trial = TimeSpan.FromSeconds(1);
+    /// <summary>The average size of events from which a fragment holds so few of them that etcd builds it quickly.</summary>
+    private const int LargeEventBytes = 1024;
 
     private readonly LinkedList<(WatchResponse Response, long Size)> _unread = new();
     private CallOptions _options;
@@ -85,16 +81,22 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     public long UnreadBytes { get; set; }
 
     /// <summary>
-    /// Whether the unread responses exceed a sixteenth of the memory that all watches share. The reader then counts as slow, and
-    /// its watch may be moved to another stream or paused.
+    /// Whether the watch asks the member to divide large responses. It does so only after a response has proved too large, for
+    /// the receive limit or for the memory, because etcd can take many seconds to divide one that has many small events.
     /// </summary>
-    public bool IsFull => UnreadBytes > streams.Memory.CommonBytes / BufferDivisor;
+    public bool NeedsFragments { get; set; }
 
     /// <summary>
-    /// Whether the client should stop reading the stream until this watch's reader has taken more. A watch that is not settled
-    /// gets a much smaller buffer, because its HTTP/2 window already holds the data that follows.
+    /// Whether the client should stop reading the stream until this watch's reader has taken more. The buffer is small, because
+    /// the HTTP/2 window holds the data that follows. An ordinary watch pauses only after it was cancelled once and its reader
+    /// has come back for more. Behind HAProxy, a paused stream blocks its whole connection, so a watch that nobody reads would
+    /// stop all calls of the client.
     /// </summary>
-    public bool NeedsPause => Group == Settled ? IsFull : UnreadBytes > streams.Memory.CommonBytes / 1024;
+    public bool NeedsPause =>
+        (Group == CatchingUp ? WasDisplaced : Group != Settled) && UnreadBytes > streams.Memory.CommonBytes / 1024;
+
+    /// <summary>Whether the watch is among the settled ones, and is not being moved.</summary>
+    public bool IsSettled => Group == Settled && _successor is null;
 
     /// <summary>
     /// The highest revision in the headers of the member's confirmations of this watch; 0 before the first one. A progress report
@@ -133,6 +135,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
         {
             if (!_hasEnded && message.CreateRequest is { } request)
             {
+                request.Fragment = NeedsFragments;
                 _watch = streams.StreamFor(this, Group, _options).Add(this, request);
             }
             else if (!_hasEnded && _watch is { Number: > 0 })
@@ -198,28 +201,30 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
         {
             ConfirmedAt = Math.Max(ConfirmedAt, response.Header.Revision);
             watch.Start = watch.Request.StartRevision > 0 ? watch.Request.StartRevision : response.Header.Revision + 1;
-            if (watch == _successor)
+            if (watch == _watch)
             {
-                streams.After(s_trial, streams.Options.TimeProvider, () => SwitchToSuccessor(watch));
-                return;
+                _next.Now = watch.Start;
+                Deliver(response);
+                if (Group == CatchingUp && failures == 0 && !route.Connection.ChoosesWatchIds)
+                {
+                    // Do not leave a start in the far future to the periodic check, by which the token may have expired.
+                    Rewind(ConfirmedAt + 1);
+                }
             }
-
-            _next.Now = watch.Start;
-            Deliver(response);
-            if (Group == CatchingUp && failures == 0 && watch.Start > ConfirmedAt + 1 && !route.Connection.ChoosesWatchIds)
-            {
-                // The watch starts beyond the member's next revision, which would block progress reports on this stream. Restart
-                // it at the current revision now, and not at the next periodic check, when its token may have expired.
-                Rewind(watch, ConfirmedAt);
-            }
+        }
+        else if (response.Events.Count > 0 && watch == _watch)
+        {
+            DeliverEvents(watch, response);
         }
         else if (response.Events.Count > 0)
         {
-            SwitchToSuccessor(watch);
-            foreach (WatchResponse batch in watch.Batch(response, from: _next.AtMove))
+            // The successor is ahead, so the current watch has yet to deliver these events.
+            watch.Start = Math.Max(watch.Start, response.Events[^1].Kv.ModRevision + 1);
+            if (Stream!.IsPaused)
             {
-                (_next.Now, _hasEvents) = (batch.Events[^1].Kv.ModRevision + 1, true);
-                Deliver(batch);
+                // The reader is slow again, and the successor would only waste traffic. A later check tries anew.
+                watch.Stream.Remove(watch);
+                _successor = null;
             }
         }
         else if (watch == _watch && response.Header.Revision + 1 >= _next.AtMove)
@@ -227,6 +232,8 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
             _next.Now = Math.Max(_next.Now, response.Header.Revision + 1);
             Deliver(response);
         }
+
+        TryCompleteMove();
     }
 
     public void Deliver(WatchResponse response)
@@ -251,7 +258,9 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     {
         Lose(_watch, nextGroup: CatchingUp);
         (_reached, Group) = (null, CatchingUp);
-        streams.Memory.Count(this, -_unread.Last!.Value.Size);
+        (WatchResponse dropped, long size) = _unread.Last!.Value;
+        NeedsFragments |= dropped.Events.Count > 0 && size / dropped.Events.Count >= LargeEventBytes;
+        streams.Memory.Count(this, -size);
         _unread.RemoveLast();
     }
 
@@ -260,34 +269,27 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     /// group <c>CatchingUp</c> that has had no events stays there, unless the client moved it there earlier: it may then occupy a
     /// stream of its own, which should be freed.
     /// </summary>
-    /// <param name="reached">
-    /// A recent revision up to which the watch has missed nothing. The moved watch starts there, because the revision of its last
-    /// event may be compacted. It is 0 if the watch's own position is recent enough. With null, no such revision is known yet,
-    /// and the watch is not moved.
-    /// </param>
-    /// <param name="revision">
-    /// The highest revision that the member has sent on the stream. A watch from <c>CatchingUp</c> starts no later, because a
-    /// future start revision would block the progress reports of its new stream.
-    /// </param>
-    public void Settle(long? reached, long revision)
+    public void Settle()
     {
-        if (reached is not null && UnreadBytes == 0 && (_hasEvents || WasDisplaced || Group != CatchingUp) && _successor is null)
+        if (_successor is not null)
         {
-            long start = Math.Max(_next.Now, reached.Value);
-            Move(streams.StreamFor(this, Settled, _options), Group == CatchingUp ? Math.Min(start, revision) : start);
+            TryCompleteMove();
+        }
+        else if (!IsSettled && UnreadBytes == 0 && (_hasEvents || WasDisplaced || Group != CatchingUp))
+        {
+            BeginMove(streams.StreamFor(this, Settled, _options));
         }
     }
 
     /// <summary>
-    /// Restarts a watch that waits for a future revision at the member's current one, because the member sends no progress
-    /// reports on a stream with such a watch. Events before the requested revision are filtered out. Isolated watches are left
-    /// alone: their group may serve to find which watch got an oversized message, and that may be the current revision.
+    /// Restarts the watch at the member's next change if it waits for a revision after the given one, because etcd sends no
+    /// progress reports on a stream with such a watch. Events before the requested revision are filtered out.
     /// </summary>
-    public void Rewind(ServerSideWatch watch, long revision)
+    public void Rewind(long revision)
     {
-        if (revision > 0 && watch.Start > revision && (Group == Settled || Group == CatchingUp) && _successor is null)
+        if (_watch!.Request.StartRevision > revision && _successor is null)
         {
-            Move(watch.Stream, revision);
+            BeginMove(_watch.Stream);
         }
     }
 
@@ -310,22 +312,43 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
         }
     }
 
-    /// <summary>
-    /// Moves the watch by creating a second one, the successor, while the current watch keeps delivering. If the member refuses
-    /// the successor, the current watch stays, and the move is not retried. The successor starts no later than the first revision
-    /// that can have an undelivered event, so no event is lost. At the switch, the current watch is cancelled and its position is
-    /// recorded in <c>_next.AtMove</c>. The successor's events before that position are dropped, so none is repeated.
-    /// </summary>
-    private void Move(SharedWatchStream target, long start) =>
-        _successor = target.Add(this, new WatchCreateRequest(_watch!.Request) { StartRevision = start });
-
-    private void SwitchToSuccessor(ServerSideWatch watch)
+    private void DeliverEvents(ServerSideWatch watch, WatchResponse response)
     {
-        if (watch == _successor && !watch.IsRemoved)
+        bool isSlow = UnreadBytes > streams.Memory.CommonBytes / BufferDivisor;
+        foreach (WatchResponse batch in watch.Batch(response, from: _next.AtMove))
         {
-            ServerSideWatch predecessor = _watch!;
-            (_watch, _successor, Group, _next.AtMove) = (watch, null, watch.Stream.Group, _next.Now);
-            _reached = predecessor.Stream.Remove(predecessor) ?? _reached;
+            (_next.Now, _hasEvents) = (batch.Events[^1].Kv.ModRevision + 1, true);
+            Deliver(batch);
+        }
+
+        // Watches of caches and locks stay, because their owners would have to read their state again.
+        if (isSlow && purpose == WatchPurpose.Events)
+        {
+            Lose(watch, nextGroup: CatchingUp);
+        }
+    }
+
+    /// <summary>
+    /// Creates a second watch, the successor, while the current one keeps delivering. The successor starts with the member's next
+    /// change, so no compaction can end it and it holds up no progress report. If the member refuses it, the current watch stays,
+    /// and the move is not retried. A watch that has caught up has no more use for fragments, but an isolated one may.
+    /// </summary>
+    private void BeginMove(SharedWatchStream target) => _successor = target.Add(this,
+        new WatchCreateRequest(_watch!.Request) { StartRevision = 0, Fragment = NeedsFragments && Group != CatchingUp });
+
+    /// <summary>
+    /// Replaces the current watch once it has delivered everything before the successor's <c>Start</c>, as its events or an
+    /// accepted progress report prove. So no event is lost. Its position is recorded in <c>_next.AtMove</c>, and the successor's
+    /// events before that position are dropped, so none is repeated.
+    /// </summary>
+    private void TryCompleteMove()
+    {
+        if (_successor is { Number: > 0, IsRemoved: false } successor && _watch is { } current
+            && (successor.Start <= _next.Now || successor.Start <= current.Stream.ReachedBy(current)?.Revision + 1))
+        {
+            (_watch, _successor, _next.AtMove) = (successor, null, _next.Now);
+            (Group, NeedsFragments) = (successor.Stream.Group, successor.Request.Fragment);
+            _reached = current.Stream.Remove(current) ?? _reached;
         }
     }
 
