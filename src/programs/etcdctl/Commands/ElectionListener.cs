@@ -12,7 +12,7 @@ namespace Quorate.Etcdctl.Commands;
 /// </summary>
 /// <param name="report">
 /// Called once for each new leader, and for each new value that a leader proclaims. One is missed only if its revision is
-/// compacted before it is seen.
+/// compacted before it is seen, or while watches are refused.
 /// </param>
 internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<RangeResponse> report)
 {
@@ -23,7 +23,7 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
 
     /// <summary>
     /// The last revision that was processed, at which the candidates are read again after an interruption. It is 0, which reads
-    /// the newest revision, at the start and after the cluster turned out not to have that revision any more.
+    /// the newest revision, at the start and whenever the changes after that revision cannot be watched.
     /// </summary>
     private long _seen;
 
@@ -73,7 +73,8 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
 
         WatchCreateRequest changes = EtcdClient.ToRequest(_candidates, new() { StartRevision = _seen + 1 });
         using var watch = new WatchReader(client, changes, cancellation) { EndsAfterInterruption = true };
-        while (await watch.ReadAsync().ConfigureAwait(false) is { Canceled: false } response)
+        WatchResponse response;
+        while (!(response = await watch.ReadAsync().ConfigureAwait(false)).Canceled)
         {
             // All changes of a revision are applied before the leader is reported. A candidate that is deleted in the same
             // revision as the leader has never led, and must not be shown.
@@ -94,6 +95,12 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
                 _seen = revision.Key;
                 Report(new ResponseHeader(response.Header) { Revision = revision.Key }, oldestFirst.Values.FirstOrDefault());
             }
+        }
+
+        if (response.Created)
+        {
+            // The member has refused the watch, for example because of a limit. Poll the newest state until it accepts one.
+            _seen = 0;
         }
     }
 

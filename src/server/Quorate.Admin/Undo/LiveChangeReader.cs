@@ -53,7 +53,7 @@ internal static class LiveChangeReader
             if (response.Canceled)
             {
                 throw response.CompactRevision > 0 ? new EtcdCompactedException(response.CompactRevision)
-                    : new EtcdException(StatusCode.Cancelled, response.CancelReason);
+                    : EtcdClient.Refusal(response.CancelReason);
             }
 
             foreach (Event change in response.Events.TakeWhile(change => change.Kv.ModRevision <= last))
