@@ -56,8 +56,7 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
             (byte[])[.. outer.Prefix.Span, .. prefix.Wire.Span]) : prefix.Wire));
 
     /// <summary>
-    /// Reads the list of members from the cluster, and replaces the endpoints of the client by the voters' client URLs. A client
-    /// with a user or a token takes URLs without TLS only if it was given such an endpoint. If no URL is left, nothing changes.
+    /// Reads the list of members from the cluster, and replaces the endpoints of the client by the voters' client URLs.
     /// </summary>
     public virtual Task UseMembersAsync(CancellationToken cancellation = default) =>
         Connection.UseMembersAsync(Options.CallTimeout, cancellation);

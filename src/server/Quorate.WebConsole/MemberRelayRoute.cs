@@ -78,12 +78,6 @@ internal sealed class MemberRelayRoute(ConsoleCall call, JsonTranscodedGrpcMetho
         bool isAtEndpoint = cluster.Header.MemberId == target.ID;
         foreach (string url in isAtEndpoint ? endpoints.Concat(target.ClientURLs) : target.ClientURLs.Concat(endpoints))
         {
-            if (!PlainUrlGuard.Allows(call.Client.Connection, url))
-            {
-                _reasons.Add($"{url} {PlainUrlGuard.Refusal}");
-                continue;
-            }
-
             if (await TryAtAsync(url, DirectMemberCalls.OptionsFor(options, url) with { Token = token }) is { } response)
             {
                 return response;

@@ -267,8 +267,7 @@ internal class ClusterConnection : IAsyncDisposable
         MemberListResponse response = await CallAsync(new MemberListRequest(), static (calls, options, request) =>
             new Cluster.ClusterClient(calls).MemberListAsync(request, options), isRead: true, timeout, cancellation)
             .ConfigureAwait(false);
-        string[] urls = [.. response.Members.Where(member => !member.IsLearner).SelectMany(member => member.ClientURLs)
-            .Where(url => PlainUrlGuard.Allows(this, url))];
+        string[] urls = [.. response.Members.Where(member => !member.IsLearner).SelectMany(member => member.ClientURLs)];
         if (urls.Length > 0)
         {
             string found = string.Join(", ", urls.Order(StringComparer.Ordinal));

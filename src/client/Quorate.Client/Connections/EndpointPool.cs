@@ -41,9 +41,6 @@ internal sealed class EndpointPool : IDisposable
 
     public bool HasReady => Array.Exists(_endpoints, each => each.State == EndpointState.Ready);
 
-    /// <summary>Whether some endpoint is called without TLS.</summary>
-    public bool HasPlain => Array.Exists(_endpoints, each => each.Address.Uri.Scheme == Uri.UriSchemeHttp);
-
     public bool IsDisposed => _disposed.IsCancellationRequested;
 
     /// <summary>Chooses the endpoint for the next call, and waits for one if necessary.</summary>

@@ -135,9 +135,6 @@ public sealed record EtcdClientOptions
     /// <summary>The web proxies between the client and the members; null for direct connections.</summary>
     internal WebProxies? Proxies { get; init; }
 
-    /// <summary>Gets a URL each time that <see cref="PlainUrlGuard"/> refuses it. It may be called concurrently.</summary>
-    internal Action<string>? PlainUrlRefused { get; init; }
-
     /// <summary>Puts a handler between gRPC and the HTTP connections to a member; null for none.</summary>
     internal Func<SocketsHttpHandler, HttpMessageHandler>? WrapHandler { get; init; }
 

@@ -2,6 +2,7 @@ using System.Net;
 using Grpc.Core;
 using Microsoft.Extensions.Logging.Abstractions;
 using Quorate.Client.Connections;
+using Quorate.Transport;
 
 namespace Quorate.Client.Members;
 
@@ -60,6 +61,19 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
         LoggerFactory = NullLoggerFactory.Instance,
     };
 
+    /// <summary>
+    /// Returns the options for this object's connection to one URL. A member may advertise a plain URL beside one with TLS, so
+    /// the password goes without TLS only if the user has given such an endpoint too.
+    /// </summary>
+    public EtcdClientOptions OptionsAt(string url)
+    {
+        EtcdClientOptions own = client.Options;
+        EtcdClientOptions options = OptionsFor(own, url) with { Token = LogsIn ? client.Token : null };
+        bool UsesTls(string endpoint) => ClientEndpoint.Parse(endpoint).UsesTls(hasTlsOptions: own.Tls is not null);
+        return LogsIn && (UsesTls(options.Endpoints[0]) || (own.DiscoveryDomain is null && !own.Endpoints.All(UsesTls)))
+            ? options with { User = own.User, Password = own.Password } : options;
+    }
+
     public async ValueTask DisposeAsync()
     {
         foreach (ClusterConnection connection in _connections.Values)
@@ -73,11 +87,6 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
 
     private ClusterConnection ConnectionTo(string url, IPAddress? address)
     {
-        if (!PlainUrlGuard.Allows(client, url))
-        {
-            throw new EtcdException(StatusCode.Unavailable, $"{url} {PlainUrlGuard.Refusal}");
-        }
-
         lock (_connections)
         {
             ClusterConnection.ThrowIfDisposed(client.Endpoints.IsDisposed);
@@ -86,10 +95,7 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
                 return known;
             }
 
-            EtcdClientOptions options = OptionsFor(client.Options, url);
-            options = LogsIn
-                ? options with { User = client.Options.User, Password = client.Options.Password, Token = client.Token } : options;
-            return _connections[(url, address)] = new ClusterConnection(options with
+            return _connections[(url, address)] = new ClusterConnection(OptionsAt(url) with
             {
                 Lookup = address is null ? client.Options.Lookup : (_, _) => Task.FromResult<IPAddress[]>([address]),
             });

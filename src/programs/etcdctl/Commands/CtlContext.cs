@@ -19,7 +19,6 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
 {
     private readonly List<(IReadOnlyList<string> Endpoints, FileTlsOptions? Tls)> _connections = [];
     private readonly CancellationTokenSource _ended = new();
-    private readonly HashSet<string> _refusedUrls = [];
     private Printer? _printer;
     private WebProxies? _proxies;
     private string? _token;
@@ -138,25 +137,9 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         Balancing balancing = Balancing.RoundRobin, bool waits = true, int? maxReceiveBytes = null)
     {
         EtcdClientOptions options = connection.ToOptions(targets);
-        options = options with
-        {
-            Balancing = balancing,
-            MaxReceiveBytes = options.MaxReceiveBytes ?? maxReceiveBytes,
-            PlainUrlRefused = WarnOfRefusedUrl,
-        };
+        options = options with { Balancing = balancing, MaxReceiveBytes = options.MaxReceiveBytes ?? maxReceiveBytes };
         Watch(targets, (FileTlsOptions?)options.Tls);
         return new EtcdClient(options with { CallTimeout = command.HasTimeout ? CommandTimeout : null, WaitsForMember = waits });
-    }
-
-    private void WarnOfRefusedUrl(string url)
-    {
-        lock (_refusedUrls)
-        {
-            if (_refusedUrls.Add(url))
-            {
-                Console.Error.WriteLine($"Warning: {url} {PlainUrlGuard.Refusal}. To allow that, add it to --endpoints.");
-            }
-        }
     }
 
     /// <summary>Connects, makes one call, and returns the response.</summary>
