@@ -19,20 +19,4 @@ public sealed class YamlFileTests
         + "vS9gCnRSdWUtLQoAAGFtAAABAAB/YXRfLWRpcr0AAAp0cFJ1ZS0KIC0tcGRlci1za2lwLWNsaWVudC1zYQ==")]
     public void Malformed_YAML_throws_a_YamlException(string text) =>
         Assert.ThrowsAny<YamlException>(() => YamlFile.Read(Encoding.UTF8.GetString(Convert.FromBase64String(text).AsSpan(1))));
-
-    /// <summary>An underscore stands for a non-breaking space.</summary>
-    [Theory]
-    [InlineData("k: \"_a_b_\"", "_a_b_")]
-    [InlineData("k:_&anchor_'a_b'_#_it's", "a_b")]
-    [InlineData("k:_a_b__#_comment", "a_b")]
-    [InlineData("k:_“a_b”_\n", "a_b")]
-    [InlineData("#_😀\r\nj:\r\n__i:_1_\r\nk:_'_'_\r\n", "_")]
-    [InlineData("k:_a_\n__b\n", "a b")]
-    [InlineData("k:_>-_\n__a_b\n__c\n", "a_b c")]
-    public void A_non_breaking_space_is_kept_inside_a_value_and_is_a_space_elsewhere(string text, string expected)
-    {
-        var file = (YamlValue.Mapping)YamlFile.Read(text.Replace('_', '\u00a0'));
-
-        Assert.Equal(expected.Replace('_', '\u00a0'), ((YamlValue.Scalar)file.Entries[^1].Value).Text);
-    }
 }

@@ -247,13 +247,6 @@ internal sealed class ConfigFile
             throw ErrorAt(line, $"{key} must be one value, not {found}");
         }
 
-        if (flag.Kind is FlagKind.Integer or FlagKind.Unsigned or FlagKind.Duration
-            || Is(flag, s_flags.Logging.RotationConfig, s_flags.Logging.AuditLogRotation))
-        {
-            // In a quantity such as "8 GiB" and in these JSON objects, a non-breaking space can only be meant as a space.
-            scalar = scalar with { Text = scalar.Text.Replace('\u00a0', ' ') };
-        }
-
         string? text = flag.Kind switch
         {
             FlagKind.Boolean => BooleanText(scalar),

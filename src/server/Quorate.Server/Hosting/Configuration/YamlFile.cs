@@ -15,7 +15,8 @@ internal sealed class YamlFile
     /// <param name="ignored">Receives each document after the first, so that the caller can warn that it is not used.</param>
     public static YamlValue Read(string text, Action<YamlValue>? ignored = null)
     {
-        using var reader = new StringReader(NormalizeSpaces(text));
+        // Non-breaking spaces look like normal ones, but YAML does not treat them as spaces, so replace them.
+        using var reader = new StringReader(text.Replace('\u00a0', ' '));
         var file = new YamlFile(reader);
         try
         {
@@ -29,55 +30,6 @@ internal sealed class YamlFile
             // The parser throws this for some malformed texts, instead of a YamlException.
             Mark place = file._parser.Current?.End ?? Mark.Empty;
             throw new YamlException(place, place, "the text is malformed", error);
-        }
-    }
-
-    /// <summary>
-    /// Replaces the non-breaking spaces that indent or separate, because they look like spaces but are none in YAML. Those inside
-    /// a value stay, as they do in etcd: they may be part of a path or a password.
-    /// </summary>
-    private static string NormalizeSpaces(string text)
-    {
-        string spaced = text.Replace('\u00a0', ' ');
-        if (spaced == text)
-        {
-            return text;
-        }
-
-        char[] result = spaced.ToCharArray();
-        using var reader = new StringReader(spaced);
-        var scanner = new Scanner(reader);
-        try
-        {
-            while (scanner.MoveNext() && scanner.Current is not YamlDotNet.Core.Tokens.Error)
-            {
-                if (scanner.Current is YamlDotNet.Core.Tokens.Scalar scalar)
-                {
-                    CopyLines(text, result, (int)scalar.Start.Index, (int)scalar.End.Index,
-                        hasHeader: scalar.Style is ScalarStyle.Literal or ScalarStyle.Folded);
-                }
-            }
-        }
-        catch (Exception error) when (error is YamlException or InvalidOperationException)
-        {
-            // The parser meets the same error, and reports it.
-        }
-
-        return new string(result);
-    }
-
-    /// <summary>Copies the lines of a scalar to the same positions, without the white space around each line.</summary>
-    /// <param name="hasHeader">Whether the first line is the header of a block, and so no part of the value.</param>
-    private static void CopyLines(string text, char[] result, int start, int end, bool hasHeader)
-    {
-        foreach ((int number, string line) in text[start..Math.Min(end, text.Length)].Split('\n', '\r').Index())
-        {
-            if (number > 0 || !hasHeader)
-            {
-                line.AsSpan().Trim().CopyTo(result.AsSpan(start + line.Length - line.AsSpan().TrimStart().Length));
-            }
-
-            start += line.Length + 1;
         }
     }
 
