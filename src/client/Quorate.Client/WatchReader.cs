@@ -318,8 +318,7 @@ internal sealed class WatchReader : IDisposable
             return new WatchResponse { Header = response.Header, Canceled = true, CancelReason = EtcdErrors.Compacted.Message };
         }
 
-        // etcd can be silent for long while it builds fragments, so such a watch keeps the patience that its failures gave it.
-        (_isStarted, _failures, _refusals, _tokens) = (true, response.Created && _needsFragments ? _failures : 0, 0, 0);
+        (_isStarted, _failures, _refusals, _tokens) = (true, 0, 0, 0);
         if (!response.Created)
         {
             // A progress report for a whole shared stream may not apply to this watch. WatchProgressTracker decides whether it
@@ -492,8 +491,9 @@ internal sealed class WatchReader : IDisposable
             Advance(new WatchResponse { Header = header });
         }
 
+        // After a failure, the watch tries without fragments, because building them may be what has silenced the member.
+        _needsFragments = _subscription is { IsDisplaced: true, NeedsFragments: true };
         _stream?.Dispose();
-        (Group, _needsFragments) = (_subscription?.Group ?? Group, _subscription?.NeedsFragments ?? _needsFragments);
-        (_stream, _subscription) = (null, null);
+        (Group, _stream, _subscription) = (_subscription?.Group ?? Group, null, null);
     }
 }

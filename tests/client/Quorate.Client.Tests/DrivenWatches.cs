@@ -69,10 +69,17 @@ internal sealed class DrivenWatches : Watch.WatchBase
             Events = { new Event { Kv = new KeyValue { Key = ByteString.CopyFromUtf8(key), ModRevision = revision } } },
         }, revision);
 
-        public Task SendAsync(WatchResponse response, long revision)
+        public async Task SendAsync(WatchResponse response, long revision, ulong cluster = 0)
         {
-            response.Header = new ResponseHeader { Revision = revision };
-            return responses.WriteAsync(response);
+            response.Header = new ResponseHeader { Revision = revision, ClusterId = cluster };
+            try
+            {
+                await responses.WriteAsync(response);
+            }
+            catch (Exception error) when (error is ObjectDisposedException or OperationCanceledException)
+            {
+                // The client may react to the message, and close the stream, before the write has returned.
+            }
         }
     }
 }

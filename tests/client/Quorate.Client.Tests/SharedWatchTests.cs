@@ -66,7 +66,7 @@ public sealed class SharedWatchTests : MemberTests
         await using IAsyncEnumerator<WatchEvent> events = slow.SelectMany(batch => batch.Events).GetAsyncEnumerator();
 
         // The first burst fills the watch's share of the limit, and the second exceeds the whole limit.
-        foreach (int burst in (int[])[5, 60])
+        foreach (int burst in (int[])[5, 80])
         {
             List<long> written = [];
             while (written.Count < burst)
@@ -158,7 +158,7 @@ public sealed class SharedWatchTests : MemberTests
     {
         await using var client = new EtcdClient(Counted with { WatchBufferBytes = 6000 });
         EtcdWatch[] watches = await Task.WhenAll(Enumerable.Range(0, 100).Select(_ => client.StartWatchAsync("k")));
-        long written = await Etcd.PutAsync("k", new byte[2000]);
+        long written = await Etcd.PutAsync("k", new byte[7000]);
 
         // The revision exceeds the limit, so exactly one watch keeps it.
         await Eventually.HoldsAsync(() => Server.WatcherCount == 1);
@@ -178,7 +178,7 @@ public sealed class SharedWatchTests : MemberTests
     {
         await using var client = new EtcdClient(Counted with { WatchBufferBytes = 6000 });
         await using EtcdWatch busy = await client.StartWatchAsync("k"), later = await client.StartWatchAsync("later");
-        long written = await Etcd.PutAsync("k", new byte[5000]);
+        long written = await Etcd.PutAsync("k", new byte[7000]);
         await Etcd.PutAsync("later", "");
         await Etcd.CompactAsync((await later.FirstAsync()).Revision);
         Assert.Equal(written, (await busy.FirstAsync()).Revision);

@@ -140,6 +140,27 @@ public sealed class WatchProtocolTests : IAsyncLifetime
             await watch.Select(batch => batch.Revision).TakeWhile(revision => revision < 17).ToListAsync());
     }
 
+    [Theory]
+    [InlineData(10, 7)]
+    [InlineData(9, 0)]
+    public async Task A_successor_in_another_cluster_or_at_an_older_revision_is_cancelled(long revision, ulong cluster)
+    {
+        (DrivenWatches.Stream stream, _) = await OpenAsync(revision: 12);
+        long successor = (await stream.ReceiveAsync()).CreateRequest.WatchId;
+        await stream.SendAsync(new() { Created = true, WatchId = successor }, revision, cluster);
+        Assert.Equal(successor, (await stream.DropChecksAsync()).CancelRequest.WatchId);
+    }
+
+    [Fact]
+    public async Task A_rewound_watch_survives_a_compaction_before_its_start_revision()
+    {
+        (DrivenWatches.Stream stream, EtcdWatch watch) = await OpenAsync(revision: 100);
+        _ = watch.FirstAsync().AsTask();
+        long successor = (await stream.AcceptAsync(10)).WatchId;
+        await stream.SendAsync(new() { WatchId = successor, Canceled = true, CompactRevision = 90 }, 0);
+        Assert.Equal(100, (await (await _watches.NextAsync()).AcceptAsync(100)).StartRevision);
+    }
+
     [Fact]
     public async Task A_watch_asks_for_fragments_only_after_a_message_was_too_large()
     {

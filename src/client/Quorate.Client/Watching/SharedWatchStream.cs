@@ -28,6 +28,9 @@ internal sealed class SharedWatchStream
     /// </summary>
     private const int MaxCreationBytes = 256 * 1024;
 
+    /// <summary>The number of failed attempts from which the time that a member gets to respond no longer doubles.</summary>
+    private const int MaxFailures = 5;
+
     private static readonly TimeSpan s_checkInterval = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_step = TimeSpan.FromMilliseconds(500);
 
@@ -47,7 +50,6 @@ internal sealed class SharedWatchStream
     private long _confirmations;
     private long _answeredAt;
     private long _receivedAt;
-    private long _revision;
     private bool _awaitsReport;
     private bool _awaitsResponse;
     private volatile bool _isHeard;
@@ -57,7 +59,11 @@ internal sealed class SharedWatchStream
     /// <param name="retired">Called once, when the stream accepts no more watches.</param>
     public SharedWatchStream(WatchStreamPool streams, WatchSubscription first, StreamGroup group, Action retired)
     {
-        (_streams, _route, _failures, Group, _retired) = (streams, first.Route, first.Failures, group, retired);
+        (_streams, _route, Group, _retired) = (streams, first.Route, group, retired);
+
+        // etcd can be silent for long while it builds fragments. A watch that is isolated for the receive limit cannot do without
+        // them, so a retry would only repeat that work. Its member gets the longest time, until it first reports progress.
+        _failures = first.NeedsFragments && group.IsIsolated ? MaxFailures : first.Failures;
         _creations = new WatchCreateQueue(Send, Answer);
         _progress = new WatchProgressTracker(Time, Send);
         _call = ResponseActivityMonitor.Observe(first.Open, () => _isHeard = true);
@@ -73,6 +79,9 @@ internal sealed class SharedWatchStream
     public StreamGroup Group { get; }
 
     public int Count { get; private set; }
+
+    /// <summary>The header with the highest revision that the member has sent on this stream.</summary>
+    public ResponseHeader Newest { get; private set; } = new();
 
     /// <summary>
     /// Whether the member has left the progress request of a periodic check unanswered for <c>s_step</c>, and has sent no
@@ -215,7 +224,8 @@ internal sealed class SharedWatchStream
 
     private void Receive(WatchResponse response)
     {
-        (_isHeard, _receivedAt, _revision) = (true, Time.GetTimestamp(), Math.Max(_revision, response.Header?.Revision ?? 0));
+        (_isHeard, _receivedAt) = (true, Time.GetTimestamp());
+        Newest = response.Header?.Revision > Newest.Revision ? response.Header : Newest;
         if (response.Created)
         {
             Volatile.Write(ref _answeredAt, _receivedAt);
@@ -228,7 +238,7 @@ internal sealed class SharedWatchStream
         watch?.Owner?.Receive(watch, response);
         if (Count == 1 && watch?.Owner is { NeedsPause: true } lone && lone.Stream == this)
         {
-            _streams.Memory.Pause(lone);
+            _streams.Memory.Pause(this);
         }
 
         if (_awaitsReport && response is { Canceled: false, Events.Count: 0 })
@@ -236,7 +246,8 @@ internal sealed class SharedWatchStream
             (_failures, _awaitsReport, IsOverdue) = (IsOverdue ? _failures : 0, false, false);
 
             // The member reports progress, so this stream's watches have caught up.
-            _confirmed.Values.Where(each => each.Owner?.IsSettled == false).ToList().ForEach(each => each.Owner?.Settle());
+            _confirmed.Values.Where(each => each.Owner?.IsSettled == false && each.Owner.Stream == this).ToList()
+                .ForEach(each => each.Owner?.Settle());
         }
     }
 
@@ -347,7 +358,7 @@ internal sealed class SharedWatchStream
         }
         else if (!_creations.IsWaiting)
         {
-            _confirmed.Values.ToList().ForEach(watch => watch.Owner?.Rewind(_revision));
+            _confirmed.Values.ToList().ForEach(watch => watch.Owner?.Rewind(Newest.Revision));
         }
     }
 
@@ -365,7 +376,7 @@ internal sealed class SharedWatchStream
 
         // The limit doubles with each failed attempt before this stream, up to 32 connect timeouts, so that an overloaded member
         // is given enough time in the end.
-        TimeSpan limit = _route.Endpoint.Limit(1 << Math.Min(_failures, 5));
+        TimeSpan limit = _route.Endpoint.Limit(1 << Math.Min(_failures, MaxFailures));
         if (silentSteps * s_step > limit)
         {
             // Watches that are not confirmed yet fail now, since they lose nothing by trying another member. For running watches
@@ -398,11 +409,11 @@ internal sealed class SharedWatchStream
         {
             Close();
 
-            // An error about a message that is too large does not say which watch it was for. So all watches ask for fragments,
+            // An error about a message that is too large does not say which watch it was for. So the watches ask for fragments,
             // and are spread over several new streams. If fragments do not help, that repeats until the culprit is alone on its
             // stream, and only it fails.
             ServerSideWatch[] watches = [.. _confirmed.Values, .. _creations.Pending];
-            bool mayHelp = _added > 1 || watches.Any(watch => watch.Owner?.NeedsFragments == false);
+            bool mayHelp = _added > 1 || watches.Any(watch => watch.Owner is { MayFragment: true, NeedsFragments: false });
             StreamGroup[]? groups = mayHelp && failure?.Is(ErrorTraits.TooLarge) == true
                 ? [.. Enumerable.Range(0, SearchGroups).Select(_ => StreamGroup.Isolated())] : null;
             for (int index = 0; index < watches.Length; index++)

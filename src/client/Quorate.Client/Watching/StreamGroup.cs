@@ -12,6 +12,8 @@ internal sealed class StreamGroup
     /// <summary>The watches that start at a given revision or have fallen behind, and so may have old events to fetch.</summary>
     public static StreamGroup CatchingUp { get; } = new();
 
+    public bool IsIsolated => this != Settled && this != CatchingUp;
+
     /// <summary>
     /// Returns a new group for watches that could make a whole stream fail: those at etcd's proxy, and those that may have got a
     /// message above the size limit.

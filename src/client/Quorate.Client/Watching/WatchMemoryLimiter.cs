@@ -3,41 +3,54 @@ using Quorate.Client.Connections;
 namespace Quorate.Client.Watching;
 
 /// <summary>
-/// Limits the memory for responses that the watches of a client have received but their readers have not taken yet. A third of
-/// the limit is a pool for all watches. The other two thirds are reserved for paused streams: each needs room for its HTTP/2
-/// window and for its last message. All other streams are read continuously, so nothing accumulates in their windows. Callers
-/// hold the lock of <see cref="WatchStreamPool"/>.
+/// Limits the memory for responses that the watches of a client have received but their readers have not taken yet. The HTTP/2
+/// window of each paused stream counts too, and those may take a third of the limit. All other streams are read continuously, so
+/// nothing accumulates in their windows. Callers hold the lock of <see cref="WatchStreamPool"/>.
 /// </summary>
 internal sealed class WatchMemoryLimiter(int limit)
 {
     private readonly HashSet<WatchSubscription> _holders = [];
-    private readonly Dictionary<SharedWatchStream, (WatchSubscription Watch, TaskCompletionSource End)> _pauses = [];
+    private readonly Dictionary<SharedWatchStream, TaskCompletionSource> _pauses = [];
     private long _unreadBytes;
 
-    public long CommonBytes => limit / 3;
+    public int MaxPauses => Math.Max(1, Third / MemberConnection.StreamWindow);
 
-    public int MaxPauses => Math.Max(1, limit / 3 / MemberConnection.StreamWindow);
-
-    /// <summary>Returns a task that ends when the stream may be read again; null if it is not paused.</summary>
-    public Task? PauseOf(SharedWatchStream stream) => _pauses.GetValueOrDefault(stream).End?.Task;
+    /// <summary>The unread bytes that keep a reader busy until more arrive; 64 KiB by default.</summary>
+    public long SmallBuffer => Third / 1024;
 
     /// <summary>
-    /// Stops reading the stream whose only watch this is, so that flow control holds the member back. It does nothing if the
-    /// memory reserved for paused streams is used up.
+    /// The unread bytes beyond which a reader counts as slow; 4 MiB by default. It is small once a third of the limit is in use,
+    /// so that watches normally stop receiving long before anything has to be dropped.
     /// </summary>
-    public void Pause(WatchSubscription watch)
+    public long Buffer => _unreadBytes > Third ? SmallBuffer : Third / 16;
+
+    /// <summary>
+    /// The most that one response counts. A revision cannot be split, so its reader needs that memory in any case. With just over
+    /// half of the limit, one response of any size fits, but two huge ones do not.
+    /// </summary>
+    public long MaxCharge => (limit / 2) + 1;
+
+    private int Third => limit / 3;
+
+    /// <summary>Returns a task that ends when the stream may be read again; null if it is not paused.</summary>
+    public Task? PauseOf(SharedWatchStream stream) => _pauses.GetValueOrDefault(stream)?.Task;
+
+    /// <summary>
+    /// Stops reading a stream, so that flow control holds the member back. It does nothing if there is no room for its window.
+    /// </summary>
+    public void Pause(SharedWatchStream stream)
     {
         if (_pauses.Count < MaxPauses)
         {
-            _pauses.Add(watch.Stream!, (watch, new(TaskCreationOptions.RunContinuationsAsynchronously)));
+            _pauses.Add(stream, new(TaskCreationOptions.RunContinuationsAsynchronously));
         }
     }
 
     public void Unpause(SharedWatchStream stream)
     {
-        if (_pauses.Remove(stream, out var pause))
+        if (_pauses.Remove(stream, out TaskCompletionSource? pause))
         {
-            pause.End.SetResult();
+            pause.SetResult();
         }
     }
 
@@ -48,30 +61,22 @@ internal sealed class WatchMemoryLimiter(int limit)
     }
 
     /// <summary>
-    /// If the unread responses exceed the pool that all watches share (<c>CommonBytes</c>), drops responses until a quarter of
-    /// the pool is free, so that this is rarely needed. The other three quarters are divided evenly among the watches, and what
-    /// one does not need goes to the others. So only the slowest readers have responses dropped, which they fetch again later,
-    /// and abandoned watches cannot crowd out the others.
+    /// If the unread responses exceed what the windows leave of the limit, drops responses until an eighth of that room is free,
+    /// so that this is rarely needed. The rest is divided evenly among the watches, and what one does not need goes to the
+    /// others. So only the slowest readers have responses dropped, which they fetch again later, and abandoned watches cannot
+    /// crowd out the others.
     /// </summary>
     public void EnforceLimit()
     {
-        if (_unreadBytes > CommonBytes && _unreadBytes - _pauses.Values.Sum(pause => Reserved(pause.Watch)) > CommonBytes)
+        long room = limit - (Third / MaxPauses * _pauses.Count);
+        if (_unreadBytes > room)
         {
-            (long room, int count) = (CommonBytes / 4 * 3, _holders.Count);
-            foreach (WatchSubscription watch in _holders.OrderBy(Common).ToList())
+            (room, int count) = (room / 8 * 7, _holders.Count);
+            foreach (WatchSubscription watch in _holders.OrderBy(each => each.UnreadBytes).ToList())
             {
-                while (Common(watch) > room / count)
-                {
-                    watch.DropNewest();
-                }
-
-                (room, count) = (room - Common(watch), count - 1);
+                watch.Trim(room / count);
+                (room, count) = (room - watch.UnreadBytes, count - 1);
             }
         }
     }
-
-    private long Common(WatchSubscription watch) => watch.UnreadBytes - Reserved(watch);
-
-    private long Reserved(WatchSubscription watch) =>
-        _pauses.GetValueOrDefault(watch.Stream!).Watch == watch ? Math.Min(watch.UnreadBytes, CommonBytes / MaxPauses) : 0;
 }

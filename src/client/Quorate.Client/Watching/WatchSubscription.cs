@@ -21,11 +21,10 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     private const int Overhead = 200;
 
     /// <summary>
-    /// A watch may buffer a sixteenth of the memory that all watches share; that sixteenth is 4 MiB by default. Beyond that, a
-    /// watch with the purpose <c>Events</c> leaves a shared stream, so that it delays no other watch. It is reopened when its
-    /// reader has taken the buffered responses.
+    /// A move is given up after this many periodic checks, because it doubles the watch's traffic. An idle watch needs two, until
+    /// a progress report is accepted. A busy one never finishes if its current stream always lags behind the other.
     /// </summary>
-    private const int BufferDivisor = 16;
+    private const int MaxChecksOfMove = 3;
 
     /// <summary>The average size of events from which a fragment holds so few of them that etcd builds it quickly.</summary>
     private const int LargeEventBytes = 1024;
@@ -44,6 +43,11 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     /// took over; the successor's events before that revision are duplicates.
     /// </summary>
     private (long Now, long AtMove) _next;
+
+    /// <summary>The newest header that the current stream had carried when the last move began.</summary>
+    private ResponseHeader? _beforeMove;
+    private int _checksOfMove;
+    private bool _hasDroppedSmallEvents;
     private bool _hasEvents;
     private bool _hasEnded;
     private bool _isDrained;
@@ -84,7 +88,10 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     /// Whether the watch asks the member to divide large responses. It does so only after a response has proved too large, for
     /// the receive limit or for the memory, because etcd can take many seconds to divide one that has many small events.
     /// </summary>
-    public bool NeedsFragments { get; set; }
+    public bool NeedsFragments { get => field && MayFragment; set; }
+
+    /// <summary>Whether fragments are an option. For a cache, it is quicker to read the range again.</summary>
+    public bool MayFragment => purpose != WatchPurpose.Cache;
 
     /// <summary>
     /// Whether the client should stop reading the stream until this watch's reader has taken more. The buffer is small, because
@@ -92,8 +99,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     /// has come back for more. Behind HAProxy, a paused stream blocks its whole connection, so a watch that nobody reads would
     /// stop all calls of the client.
     /// </summary>
-    public bool NeedsPause =>
-        (Group == CatchingUp ? WasDisplaced : Group != Settled) && UnreadBytes > streams.Memory.CommonBytes / 1024;
+    public bool NeedsPause => (Group == CatchingUp ? WasDisplaced : Group.IsIsolated) && UnreadBytes > streams.Memory.SmallBuffer;
 
     /// <summary>Whether the watch is among the settled ones, and is not being moved.</summary>
     public bool IsSettled => Group == Settled && _successor is null;
@@ -188,7 +194,12 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
 
     public void Receive(ServerSideWatch watch, WatchResponse response)
     {
-        if (response.Canceled)
+        if (watch.Request.StartRevision == 0 && response.CompactRevision > 0 && response.CompactRevision <= _next.Now)
+        {
+            // A move has started the watch too early, on a member that lagged. Nothing that the reader needs is compacted.
+            Lose(watch, nextGroup: Group);
+        }
+        else if (response.Canceled)
         {
             if (watch == _watch)
             {
@@ -196,6 +207,13 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
             }
 
             Lose(watch);
+        }
+        else if (response.Created && watch == _successor
+            && (response.Header.ClusterId != _beforeMove!.ClusterId || response.Header.Revision < _beforeMove.Revision))
+        {
+            // Behind a load balancer, the other stream may lead to another cluster or a restored one, whose changes do not
+            // continue ours.
+            PostponeMove();
         }
         else if (response.Created)
         {
@@ -222,9 +240,8 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
             watch.Start = Math.Max(watch.Start, response.Events[^1].Kv.ModRevision + 1);
             if (Stream!.IsPaused)
             {
-                // The reader is slow again, and the successor would only waste traffic. A later check tries anew.
-                watch.Stream.Remove(watch);
-                _successor = null;
+                // The reader is slow again, and the successor would only waste traffic.
+                PostponeMove();
             }
         }
         else if (watch == _watch && response.Header.Revision + 1 >= _next.AtMove)
@@ -239,10 +256,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     public void Deliver(WatchResponse response)
     {
         long size = IsWaiting || response.Created ? 0 : response.CalculateSize() + (Overhead * (1L + response.Events.Count));
-
-        // A revision cannot be split, so its reader needs that memory in any case. Count a response as at most just over half of
-        // the memory that all watches share: then one response of any size fits, but two huge ones do not.
-        size = Math.Min(size, (streams.Memory.CommonBytes / 2) + 1);
+        size = Math.Min(size, streams.Memory.MaxCharge);
         IsWaiting &= response.Created;
         _unread.AddLast((response, size));
         streams.Memory.Count(this, size);
@@ -250,18 +264,21 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     }
 
     /// <summary>
-    /// Drops the newest unread response to free memory, and ends the subscription. No event is lost: the reader takes the older
-    /// responses, and then reopens the watch after the last of them. The recorded progress is discarded, because resuming from
-    /// there would skip the dropped response.
+    /// If the unread responses exceed the given bytes, drops the newest ones and ends the subscription. No event is lost: the
+    /// reader takes the older responses, and then reopens the watch after the last of them. The recorded progress is discarded,
+    /// because resuming from there would skip the dropped responses.
     /// </summary>
-    public void DropNewest()
+    public void Trim(long bytes)
     {
-        Lose(_watch, nextGroup: CatchingUp);
-        (_reached, Group) = (null, CatchingUp);
-        (WatchResponse dropped, long size) = _unread.Last!.Value;
-        NeedsFragments |= dropped.Events.Count > 0 && size / dropped.Events.Count >= LargeEventBytes;
-        streams.Memory.Count(this, -size);
-        _unread.RemoveLast();
+        while (UnreadBytes > bytes)
+        {
+            Lose(_watch, nextGroup: CatchingUp);
+            (WatchResponse dropped, long size) = _unread.Last!.Value;
+            _hasDroppedSmallEvents |= size < (long)LargeEventBytes * dropped.Events.Count;
+            (_reached, Group, NeedsFragments) = (null, CatchingUp, !_hasDroppedSmallEvents);
+            streams.Memory.Count(this, -size);
+            _unread.RemoveLast();
+        }
     }
 
     /// <summary>
@@ -271,11 +288,12 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     /// </summary>
     public void Settle()
     {
-        if (_successor is not null)
+        TryCompleteMove();
+        if (_successor is not null && ++_checksOfMove >= MaxChecksOfMove)
         {
-            TryCompleteMove();
+            Lose(_successor);
         }
-        else if (!IsSettled && UnreadBytes == 0 && (_hasEvents || WasDisplaced || Group != CatchingUp))
+        else if (_successor is null && !IsSettled && UnreadBytes == 0 && (_hasEvents || WasDisplaced || Group != CatchingUp))
         {
             BeginMove(streams.StreamFor(this, Settled, _options));
         }
@@ -314,14 +332,15 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
 
     private void DeliverEvents(ServerSideWatch watch, WatchResponse response)
     {
-        bool isSlow = UnreadBytes > streams.Memory.CommonBytes / BufferDivisor;
+        bool isSlow = UnreadBytes > streams.Memory.Buffer;
         foreach (WatchResponse batch in watch.Batch(response, from: _next.AtMove))
         {
             (_next.Now, _hasEvents) = (batch.Events[^1].Kv.ModRevision + 1, true);
             Deliver(batch);
         }
 
-        // Watches of caches and locks stay, because their owners would have to read their state again.
+        // A slow reader's watch leaves its stream, and is reopened when the reader has taken everything. Watches of caches and
+        // locks stay, because their owners would have to read their state again.
         if (isSlow && purpose == WatchPurpose.Events)
         {
             Lose(watch, nextGroup: CatchingUp);
@@ -330,11 +349,21 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
 
     /// <summary>
     /// Creates a second watch, the successor, while the current one keeps delivering. The successor starts with the member's next
-    /// change, so no compaction can end it and it holds up no progress report. If the member refuses it, the current watch stays,
-    /// and the move is not retried. A watch that has caught up has no more use for fragments, but an isolated one may.
+    /// change, so it needs no history and holds up no progress report. If the member refuses it, the current watch stays, and the
+    /// move is not retried.
     /// </summary>
-    private void BeginMove(SharedWatchStream target) => _successor = target.Add(this,
-        new WatchCreateRequest(_watch!.Request) { StartRevision = 0, Fragment = NeedsFragments && Group != CatchingUp });
+    private void BeginMove(SharedWatchStream target)
+    {
+        (_beforeMove, _checksOfMove) = (Stream!.Newest, 0);
+        _successor = target.Add(this, new WatchCreateRequest(_watch!.Request) { StartRevision = 0, Fragment = false });
+    }
+
+    /// <summary>Cancels the successor, and lets a later check try again.</summary>
+    private void PostponeMove()
+    {
+        Lose(_successor);
+        _successor = null;
+    }
 
     /// <summary>
     /// Replaces the current watch once it has delivered everything before the successor's <c>Start</c>, as its events or an
@@ -347,7 +376,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
             && (successor.Start <= _next.Now || successor.Start <= current.Stream.ReachedBy(current)?.Revision + 1))
         {
             (_watch, _successor, _next.AtMove) = (successor, null, _next.Now);
-            (Group, NeedsFragments) = (successor.Stream.Group, successor.Request.Fragment);
+            (Group, NeedsFragments) = (successor.Stream.Group, false);
             _reached = current.Stream.Remove(current) ?? _reached;
         }
     }
