@@ -22,9 +22,9 @@ internal sealed class LineageFile(IFileSystem files, string memberDirectory)
 
     private readonly MarkerFile _file = new(files, memberDirectory, "history");
 
-    public bool IsDamaged => !IsIntact(_file.Read());
+    public bool IsDamaged => _file.IsTruncated || !IsIntact(_file.Read());
 
-    /// <summary>Returns null if the file is missing, does not begin with a lineage, or contradicts its checksum.</summary>
+    /// <summary>Returns null if the file is missing, does not begin with a whole lineage, or contradicts its checksum.</summary>
     public Lineage? Read()
     {
         string[] lines = _file.Read();
@@ -33,7 +33,7 @@ internal sealed class LineageFile(IFileSystem files, string memberDirectory)
             return IsIntact(lines) ? Lineage.Parse(lineage, ancestors) : null;
         }
 
-        return Lineage.Parse(lines.FirstOrDefault());
+        return _file.IsTruncated ? null : Lineage.Parse(lines.FirstOrDefault());
     }
 
     /// <summary>

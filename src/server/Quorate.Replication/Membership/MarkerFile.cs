@@ -12,19 +12,11 @@ internal sealed class MarkerFile(IFileSystem files, string directory, string nam
 
     public bool Exists => files.FileExists(Path);
 
-    /// <summary>Returns no lines if the file is missing, and at least one otherwise.</summary>
-    public string[] Read()
-    {
-        if (!Exists)
-        {
-            return [];
-        }
+    /// <summary>Whether the file ends inside its first line. Every release ends each line that it writes.</summary>
+    public bool IsTruncated => Exists && !ReadText().Contains('\n');
 
-        using IFile file = files.Open(Path, OpenMode.Read);
-        var content = new byte[Math.Min(file.Length, MaxLength)];
-        return Encoding.UTF8.GetString(content, 0, file.Read(0, content)).Trim('\0', '\uFEFF').TrimEnd()
-            .Split('\n', StringSplitOptions.TrimEntries);
-    }
+    /// <summary>Returns no lines if the file is missing, and at least one otherwise.</summary>
+    public string[] Read() => Exists ? ReadText().TrimEnd().Split('\n', StringSplitOptions.TrimEntries) : [];
 
     public void Write(params string[] lines)
     {
@@ -57,5 +49,12 @@ internal sealed class MarkerFile(IFileSystem files, string directory, string nam
             files.Delete(Path);
             files.SyncDirectory(directory);
         }
+    }
+
+    private string ReadText()
+    {
+        using IFile file = files.Open(Path, OpenMode.Read);
+        var content = new byte[Math.Min(file.Length, MaxLength)];
+        return Encoding.UTF8.GetString(content, 0, file.Read(0, content)).Trim('\0', '\uFEFF');
     }
 }

@@ -89,6 +89,21 @@ public sealed class FenceTests
         Assert.Single(cluster[0].Lines, line => line.Contains("member/history is damaged", StringComparison.Ordinal));
     }
 
+    [Fact]
+    public void A_lineage_that_has_lost_its_last_digit_is_damaged_and_not_another_lineage()
+    {
+        IFileSystem files = new SimulatedDisk(1).Mount();
+        var history = new LineageFile(files, "/data/member");
+        history.Write(Lineage.Parse("restored-5-ab"));
+        using (IFile file = files.Open("/data/member/history", OpenMode.Create))
+        {
+            file.SetLength("restored-5-a".Length);
+        }
+
+        Assert.True(history.IsDamaged);
+        Assert.Null(history.Read());
+    }
+
     /// <summary>Earlier releases take any second line for the remedy of a fence, and the third one for its error.</summary>
     [Theory]
     [InlineData("", "")]
