@@ -24,4 +24,12 @@ public sealed class HandlerFailureTests : CallTestBase
         Assert.Equal((byte)Http2Error.Internal, (await NextAsync(FrameType.Reset)).Payload[^1]);
         Assert.Equal(expected, reported);
     }
+
+    [Fact]
+    public async Task A_path_without_a_leading_slash_gets_a_response()
+    {
+        await BeginAsync();
+        await SendAsync(FrameType.Headers, FrameFlags.EndHeaders | FrameFlags.EndStream, 1, [0x82, 0x86, 0x04, 1, (byte)'*']);
+        Assert.Equal("hello"u8.ToArray(), (await NextAsync(FrameType.Data)).Payload);
+    }
 }

@@ -205,6 +205,9 @@ internal sealed class AspNetRequestAdapter : IHttpResponseFeature, IHttpResponse
         RequestHead head = _stream.Head;
         int query = head.Path.IndexOf('?');
         string path = query < 0 ? head.Path : head.Path[..query];
+
+        // ASP.NET throws for a path without a leading slash, such as the "*" of OPTIONS. An empty path matches no route.
+        path = path.StartsWith('/') ? path : "";
         var request = new HttpRequestFeature
         {
             Protocol = HttpProtocol.Http2,

@@ -50,7 +50,7 @@ internal sealed class AspNetGrpcStream : GrpcStreamBase
             new(":method", http.Request.Method),
             new(":scheme", http.Request.Scheme),
             new(":path", http.Request.Path.Value ?? "/"),
-            new(":authority", http.Request.Host.Value ?? ""),
+            new(":authority", http.Request.RawHost().Value ?? ""),
             .. http.Request.Headers.SelectMany(
                 field => field.Value.Select(value => new HeaderField(field.Key.ToLowerInvariant(), value ?? ""))),
         ]);

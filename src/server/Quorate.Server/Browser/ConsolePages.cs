@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Net.Http.Headers;
+using Quorate.Http.Rpc;
 using Quorate.WebConsole;
 
 namespace Quorate.Server.Browser;
@@ -38,7 +39,7 @@ internal sealed class ConsolePages(ConsoleMode mode, Func<IEnumerable<string>> c
         headers.ETag = file.Tag;
         headers.CacheControl = "no-cache";
         headers.Vary = "Accept-Encoding";
-        string host = context.Request.Host.Value ?? "";
+        string host = context.Request.RawHost().Value ?? "";
         string[] origins = path == Connector ? [.. clientUrls().Select(OriginOf).OfType<string>().Distinct()] : [];
         foreach ((string name, string value) in ConsoleAsset.SecurityHeaders(host, context.Request.IsHttps, origins))
         {

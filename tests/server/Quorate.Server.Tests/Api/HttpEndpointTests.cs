@@ -47,6 +47,16 @@ public sealed class HttpEndpointTests
     }
 
     [Fact]
+    public async Task A_host_name_with_malformed_Punycode_is_served()
+    {
+        await using TestServer server = await TestServer.StartAsync();
+        using var request = new HttpRequestMessage(HttpMethod.Get, "/version");
+        request.Headers.TryAddWithoutValidation("Host", "xn--");
+        using HttpResponseMessage response = await server.Http.SendAsync(request);
+        Assert.Equal(HttpStatusCode.OK, response.StatusCode);
+    }
+
+    [Fact]
     public async Task Health_and_version_endpoints_accept_only_GET()
     {
         await using TestServer server = await TestServer.StartAsync();

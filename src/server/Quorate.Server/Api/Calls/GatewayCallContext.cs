@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Http.Features;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Http.Http2;
+using Quorate.Http.Rpc;
 
 namespace Quorate.Server.Api.Calls;
 
@@ -38,7 +39,7 @@ internal sealed class GatewayCallContext : ClientCall
 
     protected override string MethodCore => _method.FullName;
 
-    protected override string HostCore => _http.Request.Host.Value ?? "";
+    protected override string HostCore => _http.Request.RawHost().Value ?? "";
 
     protected override string PeerCore => $"{_http.Connection.RemoteIpAddress}:{_http.Connection.RemotePort}";
 

@@ -1,4 +1,5 @@
 using Microsoft.AspNetCore.Http;
+using Quorate.Http.Rpc;
 
 namespace Quorate.Server.Api.Endpoints;
 
@@ -46,5 +47,5 @@ internal static class BrowserOrigin
     /// </summary>
     public static bool IsOwn(string origin, HttpRequest request) =>
         request.Headers["Sec-Fetch-Site"] == "same-origin"
-        || string.Equals(origin, $"{request.Scheme}://{request.Host.Value}", StringComparison.OrdinalIgnoreCase);
+        || string.Equals(origin, $"{request.Scheme}://{request.RawHost().Value}", StringComparison.OrdinalIgnoreCase);
 }

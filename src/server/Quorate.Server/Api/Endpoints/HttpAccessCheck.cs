@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
+using Quorate.Http.Rpc;
 using Quorate.Http.Tls;
 using Quorate.Server.Logging;
 
@@ -25,11 +26,11 @@ internal static class HttpAccessCheck
         }
 
         bool isTls = context.Features.Get<ITlsConnectionFeature>() is not null;
-        string host = context.Request.Host.Host.Trim('[', ']');
+        string host = context.Request.RawHost().Host.Trim('[', ']');
         if (!isTls && !services.Options.HostWhitelist.Contains("*") && !services.Options.HostWhitelist.Contains(host))
         {
             services.Log(LogLevel.Warn, "rejecting HTTP request to prevent DNS rebinding attacks",
-                ("host", context.Request.Host.Value));
+                ("host", context.Request.RawHost().Value));
             await MisdirectedAsync(context, host);
             return false;
         }
