@@ -91,10 +91,10 @@ public sealed class SharedWatchTests : MemberTests
         await using EtcdWatch sibling = await client.StartWatchAsync("other");
         for (int number = 0; number < 10; number++)
         {
-            // The second event fills the watch's share of the limit, so the third makes it leave its stream.
+            // The third event fills the watch's share of the limit, so the fourth makes it leave its stream.
             EtcdWatch slow = await client.StartWatchAsync($"{number}");
             List<long> written = [];
-            while (written.Count < 4)
+            while (written.Count < 5)
             {
                 written.Add(await Etcd.PutAsync($"{number}", new byte[1000]));
             }
@@ -129,7 +129,7 @@ public sealed class SharedWatchTests : MemberTests
             [.. watches.Select(watch => watch.SelectMany(batch => batch.Events).GetAsyncEnumerator())];
 
         // The first burst cancels both watches. Each then catches up alone on a stream, but only one of them may pause.
-        foreach ((int burst, int remaining) in ((int, int)[])[(4, 0), (10, 1)])
+        foreach ((int burst, int remaining) in ((int, int)[])[(5, 0), (15, 1)])
         {
             List<long> written = [];
             while (written.Count < burst)
@@ -182,6 +182,25 @@ public sealed class SharedWatchTests : MemberTests
         await Etcd.PutAsync("later", "");
         await Etcd.CompactAsync((await later.FirstAsync()).Revision);
         Assert.Equal(written, (await busy.FirstAsync()).Revision);
+    }
+
+    [Fact]
+    public async Task One_large_unread_message_makes_neither_its_own_reader_nor_another_one_slow()
+    {
+        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 300_000 });
+        await using EtcdWatch busy = await client.StartWatchAsync(KeyRange.Prefix("k"));
+        await using EtcdWatch bystander = await client.StartWatchAsync("k"), later = await client.StartWatchAsync("later");
+        await Etcd.PutAsync("k/large", new byte[120_000]);
+        long last = 0;
+        for (int count = 0; count < 5; count++)
+        {
+            last = await Etcd.PutAsync("k", "");
+        }
+
+        await Etcd.PutAsync("later", "");
+        await Etcd.CompactAsync((await later.FirstAsync()).Revision);
+        Assert.True(await busy.AnyAsync(batch => batch.Revision == last));
+        Assert.True(await bystander.AnyAsync(batch => batch.Revision == last));
     }
 
     [Fact]

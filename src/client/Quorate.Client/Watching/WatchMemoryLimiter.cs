@@ -12,6 +12,7 @@ internal sealed class WatchMemoryLimiter(int limit)
     private readonly HashSet<WatchSubscription> _holders = [];
     private readonly Dictionary<SharedWatchStream, TaskCompletionSource> _pauses = [];
     private long _unreadBytes;
+    private long _backlog;
 
     public int MaxPauses => Math.Max(1, Third / MemberConnection.StreamWindow);
 
@@ -19,10 +20,10 @@ internal sealed class WatchMemoryLimiter(int limit)
     public long SmallBuffer => Third / 1024;
 
     /// <summary>
-    /// The unread bytes beyond which a reader counts as slow; 4 MiB by default. It is small once a third of the limit is in use,
+    /// The backlog beyond which a reader counts as slow; 4 MiB by default. It is small once backlogs take a third of the limit,
     /// so that watches normally stop receiving long before anything has to be dropped.
     /// </summary>
-    public long Buffer => _unreadBytes > Third ? SmallBuffer : Third / 16;
+    public long MaxBacklog => _backlog > Third ? SmallBuffer : Third / 16;
 
     /// <summary>
     /// The most that one response counts. A revision cannot be split, so its reader needs that memory in any case. With just over
@@ -54,10 +55,14 @@ internal sealed class WatchMemoryLimiter(int limit)
         }
     }
 
-    public void Count(WatchSubscription watch, long bytes)
+    public void Count(WatchSubscription watch, long bytes, bool isBacklog = false)
     {
         _unreadBytes += bytes;
         _ = (watch.UnreadBytes += bytes) > 0 ? _holders.Add(watch) : _holders.Remove(watch);
+
+        // The reader takes the oldest responses first, so the backlog shrinks only when nothing else is left.
+        long backlog = Math.Min(watch.Backlog + (isBacklog ? bytes : 0), watch.UnreadBytes);
+        (_backlog, watch.Backlog) = (_backlog + backlog - watch.Backlog, backlog);
     }
 
     /// <summary>

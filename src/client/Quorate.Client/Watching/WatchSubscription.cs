@@ -85,6 +85,12 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     public long UnreadBytes { get; set; }
 
     /// <summary>
+    /// The unread bytes of the messages that arrived while an earlier one was unread. A single large message, such as a replay,
+    /// does not show that the reader is slow.
+    /// </summary>
+    public long Backlog { get; set; }
+
+    /// <summary>
     /// Whether the watch asks the member to divide large responses. It does so only after a response has proved too large, for
     /// the receive limit or for the memory, because etcd can take many seconds to divide one that has many small events.
     /// </summary>
@@ -253,13 +259,13 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
         TryCompleteMove();
     }
 
-    public void Deliver(WatchResponse response)
+    public void Deliver(WatchResponse response, bool isBacklog = false)
     {
         long size = IsWaiting || response.Created ? 0 : response.CalculateSize() + (Overhead * (1L + response.Events.Count));
         size = Math.Min(size, streams.Memory.MaxCharge);
         IsWaiting &= response.Created;
         _unread.AddLast((response, size));
-        streams.Memory.Count(this, size);
+        streams.Memory.Count(this, size, isBacklog);
         _arrival?.TrySetResult();
     }
 
@@ -284,7 +290,8 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     /// <summary>
     /// Moves a watch that has caught up to the stream of up-to-date watches, once its reader has taken everything. A watch in the
     /// group <c>CatchingUp</c> that has had no events stays there, unless the client moved it there earlier: it may then occupy a
-    /// stream of its own, which should be freed.
+    /// stream of its own, which should be freed. An isolated cache stays, or its next oversized message would interrupt the
+    /// other caches again.
     /// </summary>
     public void Settle()
     {
@@ -293,7 +300,8 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
         {
             Lose(_successor);
         }
-        else if (_successor is null && !IsSettled && UnreadBytes == 0 && (_hasEvents || WasDisplaced || Group != CatchingUp))
+        else if (_successor is null && !IsSettled && UnreadBytes == 0 && purpose != WatchPurpose.Cache
+            && (_hasEvents || WasDisplaced || Group != CatchingUp))
         {
             BeginMove(streams.StreamFor(this, Settled, _options));
         }
@@ -332,11 +340,11 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
 
     private void DeliverEvents(ServerSideWatch watch, WatchResponse response)
     {
-        bool isSlow = UnreadBytes > streams.Memory.Buffer;
+        bool isBacklog = UnreadBytes > 0, isSlow = Backlog > streams.Memory.MaxBacklog;
         foreach (WatchResponse batch in watch.Batch(response, from: _next.AtMove))
         {
             (_next.Now, _hasEvents) = (batch.Events[^1].Kv.ModRevision + 1, true);
-            Deliver(batch);
+            Deliver(batch, isBacklog);
         }
 
         // A slow reader's watch leaves its stream, and is reopened when the reader has taken everything. Watches of caches and
