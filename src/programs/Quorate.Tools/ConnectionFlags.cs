@@ -17,23 +17,26 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     public static readonly Flag<IReadOnlyList<string>> EndpointUrls = Flag.Endpoints("endpoints", "127.0.0.1:2379",
         "Comma-separated client addresses of the members");
     public static readonly Flag<string> ProfileFile = Flag.Text("profile", "",
-        "File with endpoints, CAs and credentials, from \"etcdctl cluster init\" or \"etcdctl cluster issue\"");
+        "File with endpoints, CAs and credentials, from \"etcdctl cluster init\" or \"etcdctl cluster issue\". It excludes "
+        + "--cacert, --cert and --key");
     public static readonly Flag<string> SecretFile = Flag.Text("cluster-secret", "",
-        "File with the cluster secret, which authenticates the command as root");
+        "File with the cluster secret, which authenticates the command as root unless another login is given");
     public static readonly Flag<TimeSpan> DialTimeout = Flag.Duration("dial-timeout", "2s",
         "Timeout for connecting to a member, where less than 2s counts as 2s. In etcdctl, it also limits authentication");
     public static readonly Flag<TimeSpan> CommandTimeout = Flag.Duration("command-timeout", "5s",
-        "Timeout for each short request, such as a get or a put");
+        "Timeout for each short request, such as a get or a put. Some commands of etcdctl wait longer, such as txn, user, role "
+        + "and lease list");
     public static readonly Flag<TimeSpan> KeepaliveTime = Flag.Duration("keepalive-time", "2s",
         "Idle time after which the connection is checked with a ping; less than 10s counts as 10s, and 0 disables pings");
     public static readonly Flag<TimeSpan> KeepaliveTimeout = Flag.Duration("keepalive-timeout", "6s",
-        "Close the connection if a ping gets no response within this time");
+        "Close the connection if a ping gets no response within this time; less than 1s counts as 1s, and 0 as 20s");
     public static readonly Flag<long> MaxRequestBytes = Flag.Bytes("max-request-bytes", 0,
         "Largest request to send, in bytes; 0 means no limit in the client");
     public static readonly Flag<long> MaxRecvBytes = Flag.Bytes("max-recv-bytes", 0,
         "Largest response to accept, in bytes; 0 means no limit");
     public static readonly Flag<bool> InsecureTransport = Flag.Boolean("insecure-transport",
-        "Connect without TLS, unless an https:// endpoint or another TLS flag is given", initial: true);
+        "Connect without TLS, unless an https:// endpoint or another TLS flag is given. An http:// endpoint never uses TLS",
+        initial: true);
     public static readonly Flag<bool> InsecureDiscovery = Flag.Boolean("insecure-discovery",
         "Also use endpoints without TLS that --discovery-srv finds", initial: true);
     public static readonly Flag<bool> InsecureSkipTlsVerify = Flag.Boolean("insecure-skip-tls-verify",
@@ -49,7 +52,8 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     public static readonly Flag<string> Password = Flag.Text("password", "",
         "Password of the user; --user must then be only the name");
     public static readonly Flag<string> DiscoverySrv = Flag.Text("discovery-srv", "",
-        "Domain whose DNS SRV records list the endpoints", 'd');
+        "Domain whose DNS SRV records list the endpoints. The endpoint and defrag commands of etcdctl need --cluster to use "
+        + "them", 'd');
     public static readonly Flag<string> DiscoverySrvName = Flag.Text("discovery-srv-name", "",
         "Suffix of the SRV service name, for a domain that has several clusters");
 

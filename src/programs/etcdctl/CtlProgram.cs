@@ -59,7 +59,11 @@ internal static class CtlProgram
     ];
 
     /// <summary>All commands with their help texts.</summary>
-    public static CommandTable<CtlCommand> Table { get; } = new("etcdctl", "The command-line client for etcd.", s_sections,
+    public static CommandTable<CtlCommand> Table { get; } = new("etcdctl",
+        "The command-line client for etcd.\n"
+        + "Most commands that use a cluster need a leader, and a voter as their endpoint.\n"
+        + "With authentication, most administrative commands need the root role.",
+        s_sections,
     [
         .. KeyCommands.All, .. TxnCommand.All, .. WatchCommand.All, .. LeaseCommands.All, .. MemberCommands.All,
         .. EndpointCommands.All, .. MaintenanceCommands.All, .. SnapshotCommand.All, .. AuthCommands.All, .. LockCommands.All,

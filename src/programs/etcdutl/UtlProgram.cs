@@ -39,8 +39,8 @@ internal static class UtlProgram
     [
         new("backup accept", "<backup> <history>",
             "Confirms that the backed-up cluster was wiped or replaced on purpose, so that backup files from before that event "
-            + "may expire. After such an event, the backup continues in a new series. Pass the name of "
-            + "the newest series, as shown by \"backup list\"",
+            + "may expire. After such an event, the backup continues in a new series. Stop \"backup run\" first, and pass the "
+            + "name of the newest series, as shown by \"backup list\"",
             "etcdutl backup accept /backup/etcd history-0002", BackupStoreFlags.Add, BackupAcceptCommand.Run),
         new("backup extract", "<backup> <name> <output>",
             "Copies one of a backup's files, such as a snapshot, to a local file, and decrypts and decompresses the copy",
@@ -49,18 +49,22 @@ internal static class UtlProgram
         new("backup list", "<backup>", "Lists the revisions and points in time that can be restored from a backup",
             "etcdutl backup list /backup/etcd", BackupStoreFlags.Add, BackupListCommand.Run),
         new("backup restore", "<backup>",
-            "Restores any revision or point in time from a backup into a data directory for one member of a new cluster",
+            "Restores a revision or point in time that a backup covers into a data directory for one member of a new cluster",
             "etcdutl backup restore /backup/etcd --time 2026-12-23T10:00Z --data-dir m1.etcd",
             BackupRestoreCommand.Flags, BackupRestoreCommand.Run),
         new("backup run", "",
-            "Backs up a cluster until the command is stopped: saves a snapshot, and then every later change to the keys",
+            "Backs up a cluster until the command is stopped: saves a snapshot, and then every later change to the keys. With "
+            + "authentication, it needs the root role",
             "etcdutl backup run --endpoints 127.0.0.1:2379 --to /backup/etcd --keep 7d",
             BackupRunCommand.Flags, BackupRunCommand.Run),
         new("backup verify", "<backup>",
-            "Checks that no file of a backup is missing or damaged, and that the backed-up key-value data matches the hashes "
-            + "that the cluster reported during the backup",
+            "Checks that a backup has no gaps or damage in its unexpired files, and that the backed-up key-value data matches "
+            + "the hashes that the cluster reported during the backup. The loss of its newest files may show only with --max-age",
             "etcdutl backup verify /backup/etcd --max-age 10m", BackupVerifyCommand.Flags, BackupVerifyCommand.Run),
-        new("changes", "[prefix]", "Lists past changes to the keys under a prefix, from a running cluster or from a backup",
+        new("changes", "[prefix]",
+            "Lists past changes to the keys under a prefix, from a running cluster or from a backup. Without --from, times need "
+            + "a Quorate member with its console enabled. They are approximate, and a --since before the first recorded time "
+            + "lists all changes",
             "etcdutl changes /config/ --since -10m", PrefixCommands.ChangesFlags,
             context => PrefixCommands.Run(context, ChangesCommand.RunAsync)),
         new("check", "<data-dir>",

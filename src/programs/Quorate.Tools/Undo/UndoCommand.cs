@@ -11,7 +11,9 @@ internal sealed class UndoCommand(PrefixCommandContext context)
     private static readonly Flag<long?> s_revision =
         RevisionOrTime.RevisionFlag("revision", "Revision to revert the keys to: the last revision before the unwanted changes");
     private static readonly Flag<DateTimeOffset?> s_time =
-        Flag.Time("time", "Point in time to revert the keys to, such as -10m (10 minutes ago) or 2026-12-23T10:00Z");
+        Flag.Time("time",
+            "Point in time to revert the keys to, such as -10m (10 minutes ago) or 2026-12-23T10:00Z. Without a backup, it needs "
+            + "a Quorate member that has run since then with its console enabled");
     private static readonly Flag<long?> s_until = RevisionOrTime.RevisionFlag("until-revision",
         "Last revision to undo; by default, the current revision. Keys that were changed after this revision are not reverted");
     private static readonly Flag<bool> s_allKeys =

@@ -13,8 +13,9 @@ internal static class AuthCommands
 {
     private static readonly Flag<bool> s_detail = Flag.Boolean("detail", "Also print the permissions of each role");
     private static readonly Flag<bool> s_interactive = Flag.Boolean("interactive",
-        "Ask for the password twice; with --interactive=false, read it once from standard input", initial: true);
-    private static readonly Flag<string> s_newUserPassword = Flag.Text("new-user-password", "", "Password of the new user");
+        "Ask for the password twice; with --interactive=false, use the first word of one line of standard input", initial: true);
+    private static readonly Flag<string> s_newUserPassword = Flag.Text("new-user-password", "",
+        "Password of the new user; ignored with --no-password");
     private static readonly Flag<bool> s_noPassword = Flag.Boolean("no-password",
         "Create a user without a password, who authenticates by the common name of a TLS client certificate");
     private static readonly Flag<bool> s_prefix = Flag.Boolean("prefix",
@@ -24,9 +25,11 @@ internal static class AuthCommands
 
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("auth enable", "", "Enables authentication", "etcdctl auth enable", _ => { }, EnableAsync),
+        new("auth enable", "", "Enables authentication. The user root must exist", "etcdctl auth enable", _ => { }, EnableAsync),
         new("auth disable", "", "Disables authentication", "etcdctl --user=root:secret auth disable", _ => { }, DisableAsync),
-        new("auth status", "", "Prints whether authentication is enabled", "etcdctl auth status", _ => { }, StatusAsync),
+        new("auth status", "",
+            "Prints whether authentication is enabled. Needs a member at version 3.5 or later",
+            "etcdctl auth status", _ => { }, StatusAsync),
         new("user add", "<user name or user:password> [options]", "Adds a user", "etcdctl user add alice:secret",
             UserAddFlags, UserAddAsync),
         new("user delete", "<user name>", "Deletes a user", "etcdctl user delete alice", _ => { }, UserDeleteAsync),

@@ -21,11 +21,12 @@ internal static class CallsCommand
         + "a key or --caller, and otherwise delete and admin")
         .Suggest("write", "delete", "admin", "failed", "slow", "login", "all");
     private static readonly Flag<bool> s_slow = Flag.Boolean("slow",
-        "Show why writes are slow: slow calls with their time in queue, commit and apply, and any slow disk or link");
+        "Show why writes are slow: slow calls with their time in queue, commit and apply, and any slow disk or link. Cannot be "
+        + "combined with --kind");
     private static readonly Flag<int> s_limit = CommonFlags.Limit(30, "Number of calls to show, the newest last", max: 10_000);
 
     public static readonly CtlCommand Command = new("calls", "[key or prefix/] [options]",
-        "Shows who deleted or changed a key, from the recent calls that all members keep in memory. Without a key, it lists "
+        "Shows who deleted or changed a key, from the recent calls that Quorate members keep in memory. Without a key, it lists "
         + "deletions, lease expiries and administrative changes. Users without the root role see only their own calls",
         "etcdctl calls /config/database", flags => flags
             .Add(s_prefix, s_caller, s_kind, s_slow, CommonFlags.Since, s_limit, CommonFlags.SimpleTableOrJson),

@@ -18,7 +18,7 @@ internal static class ClusterSecretCommands
         "File with the CAs of a running cluster's client and server certificates, which stay trusted likewise");
     private static readonly Flag<bool> s_force = Flag.Boolean("force", "Do not ask the cluster");
     private static readonly Flag<string> s_ca = Flag.Choice("ca", "", ["peer", "client"],
-        "Print only the trusted CAs of a port as PEM: peer or client");
+        "Print only the trusted CAs of a port as PEM: peer or client. It overrides --write-out");
     public static readonly Flag<TimeSpan> Lifetime = Flag.LongDuration("lifetime", "87600h", "Lifetime of the new CAs")
         .Where(lifetime => lifetime.TotalSeconds >= 1, "must be at least 1s");
 

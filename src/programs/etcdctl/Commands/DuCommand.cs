@@ -11,7 +11,8 @@ namespace Quorate.Etcdctl.Commands;
 internal static class DuCommand
 {
     public static readonly CtlCommand Command = new("du", "[options] [prefix]",
-        "Shows what fills the database: the largest prefixes and keys with their revision history, the free space and the quota",
+        "Shows what fills the database: the largest prefixes and keys with their revision history, the free space and the quota. "
+        + "It counts only keys that you may read. Go etcd reports no history, and no quota before 3.6",
         "etcdctl du /registry/ --depth 1", DuFlags.Add, RunAsync);
 
     private static async Task<int> RunAsync(CtlContext context)

@@ -18,31 +18,35 @@ internal static class KeyCommands
         .Suggest("ASCEND", "DESCEND");
     private static readonly Flag<string> s_sortBy = Flag.Text("sort-by", "",
         "Field to sort by: CREATE, KEY, MODIFY, VALUE or VERSION").Suggest("CREATE", "KEY", "MODIFY", "VALUE", "VERSION");
-    private static readonly Flag<long> s_limit = Flag.Integer("limit", 0, "Maximum number of keys to get; 0 means no limit");
+    private static readonly Flag<long> s_limit = Flag.Integer("limit", 0,
+        "Maximum number of keys to get; 0 means no limit. The count ignores it");
     private static readonly Flag<bool> s_prefix = Flag.Boolean("prefix", "Get all keys that begin with the given key");
     private static readonly Flag<bool> s_fromKey = Flag.Boolean("from-key",
         "Get the given key and all keys after it, in byte order");
     private static readonly Flag<long> s_rev = Flag.Integer("rev", 0, "Revision to read; 0 means the latest one");
     private static readonly Flag<bool> s_keysOnly = Flag.Boolean("keys-only", "Get only the keys, without their values");
     private static readonly Flag<bool> s_countOnly = Flag.Boolean("count-only",
-        "Get only the number of keys; requires --write-out=fields");
+        "Get only the number of keys in the range, ignoring --limit and the revision filters; requires --write-out=fields");
     private static readonly Flag<bool> s_printValueOnly = Flag.Boolean("print-value-only",
         "Print only the values; requires --write-out=simple");
     private static readonly Flag<long> s_minCreateRev = Flag.Integer("min-create-rev", 0,
-        "Get only keys that were created at or after this revision");
+        "Get only keys that were created at or after this revision; the count ignores this filter");
     private static readonly Flag<long> s_maxCreateRev = Flag.Integer("max-create-rev", 0,
-        "Get only keys that were created at or before this revision");
+        "Get only keys that were created at or before this revision; the count ignores this filter");
     private static readonly Flag<long> s_minModRev = Flag.Integer("min-mod-rev", 0,
-        "Get only keys that were last modified at or after this revision");
+        "Get only keys that were last modified at or after this revision; the count ignores this filter");
     private static readonly Flag<long> s_maxModRev = Flag.Integer("max-mod-rev", 0,
-        "Get only keys that were last modified at or before this revision");
+        "Get only keys that were last modified at or before this revision; the count ignores this filter");
     private static readonly Flag<bool> s_stream = Flag.Boolean("stream",
-        "Receive the result in several messages, using the RangeStream RPC");
+        "Receive the result in several messages, using the RangeStream RPC. Needs a member at version 3.7 or later, and supports "
+        + "neither custom sort orders nor revision filters");
     private static readonly Flag<string> s_lease = Flag.Text("lease", "0",
         "ID of the lease to attach the key to, in hexadecimal");
     private static readonly Flag<bool> s_prevKv = Flag.Boolean("prev-kv", "Also print the key with its previous value");
-    private static readonly Flag<bool> s_ignoreValue = Flag.Boolean("ignore-value", "Keep the key's current value");
-    private static readonly Flag<bool> s_ignoreLease = Flag.Boolean("ignore-lease", "Keep the key's current lease");
+    private static readonly Flag<bool> s_ignoreValue = Flag.Boolean("ignore-value",
+        "Keep the key's current value; the key must exist, and no value may be given");
+    private static readonly Flag<bool> s_ignoreLease = Flag.Boolean("ignore-lease",
+        "Keep the key's current lease; the key must exist, and no --lease may be given");
     private static readonly Flag<bool> s_range = Flag.Boolean("range",
         "Skip the warning and the 2-second delay that precede deleting a range [key, range_end)");
 
@@ -50,7 +54,8 @@ internal static class KeyCommands
     [
         new("get", "[options] <key> [range_end]", "Gets a key or the range of keys [key, range_end)",
             "etcdctl get --prefix dir/", GetFlags, GetAsync),
-        new("put", "[options] <key> <value>", "Sets the value of a key; without <value>, reads it from standard input",
+        new("put", "[options] <key> <value>",
+            "Sets the value of a key; without <value> or --ignore-value, reads it from standard input",
             "etcdctl put greeting hello", PutFlags, PutAsync),
         new("del", "[options] <key> [range_end]", "Deletes a key or the range of keys [key, range_end)",
             "etcdctl del --prefix dir/", DeleteFlags, DeleteAsync),

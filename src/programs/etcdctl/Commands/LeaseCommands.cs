@@ -17,7 +17,10 @@ internal static class LeaseCommands
 
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("lease grant", "<ttl>", "Creates a lease with a time to live (TTL) in seconds", "etcdctl lease grant 60",
+        new("lease grant", "<ttl>",
+            "Creates a lease with a time to live (TTL) in seconds. A TTL below the member's minimum, by default 2, is raised to "
+            + "it",
+            "etcdctl lease grant 60",
             _ => { }, GrantAsync),
         new("lease revoke", "<leaseID>", "Revokes a lease, and deletes the keys that are attached to it",
             "etcdctl lease revoke 32695410dcc0ca06", _ => { }, RevokeAsync),
@@ -25,8 +28,10 @@ internal static class LeaseCommands
             "etcdctl lease timetolive 32695410dcc0ca06 --keys",
             flags => flags.Add(s_keys),
             TimeToLiveAsync),
-        new("lease list", "", "Lists the IDs of all leases", "etcdctl lease list", _ => { }, ListAsync),
-        new("lease keep-alive", "[options] <leaseID>", "Renews a lease until the command is stopped",
+        new("lease list", "",
+            "Lists the IDs of all leases. With authentication, it needs permission to read all their keys",
+            "etcdctl lease list", _ => { }, ListAsync),
+        new("lease keep-alive", "[options] <leaseID>", "Renews a lease until the command is stopped or the lease ends",
             "etcdctl lease keep-alive 32695410dcc0ca06",
             flags => flags.Add(s_once), KeepAliveAsync),
     ];

@@ -17,10 +17,11 @@ internal static class LimitCommands
     private static readonly Flag<string> s_watchers = Flag.Text("watchers", "",
         "Maximum number of watches that the user may have open on each member (user limits only)");
     private static readonly Flag<string> s_leases = Flag.Text("leases", "",
-        "Maximum number of leases that the user may hold at the same time (user limits only)");
+        "Maximum number of leases that the user may hold at the same time (user limits only). A member does not count those from "
+        + "before its restart");
     private static readonly Flag<string> s_bytes = Flag.Text("bytes", "",
-        "Maximum total size of the keys and values under the prefix, such as 500kB, 1.5GB or 64MiB (prefix limits "
-        + "only). Old revisions count until they are compacted");
+        "Maximum total size of the keys and values under the prefix, such as 500kB, 1.5GB or 64MiB (prefix limits only). Each "
+        + "revision counts, with 64 extra bytes, until it is compacted");
     private static readonly Flag<string> s_keys = Flag.Text("keys", "",
         "Maximum number of keys under the prefix (prefix limits only)");
 
@@ -29,19 +30,21 @@ internal static class LimitCommands
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("limit set", $"{Subject} [options]",
-            "Sets resource limits for a user or a key prefix; limits whose flags are omitted stay unchanged",
+            "Sets resource limits for a user or a key prefix; limits whose flags are omitted stay unchanged. Needs a Quorate "
+            + "member; Go etcd enforces no limits. User limits apply only with authentication",
             "etcdctl limit set prefix /team-a/ --bytes=100MB --keys=10000", flags => flags
                 .Add(s_writesPerSecond, s_watchers, s_leases, s_bytes, s_keys),
             SetAsync),
         new("limit get", Subject,
-            "Prints the resource limits of a user or a key prefix, and how much of each limit is in use",
+            "Prints the resource limits of a user or a key prefix, and how much of each limit is in use. Needs a Quorate member",
             "etcdctl limit get user app", _ => { }, GetAsync),
         new("limit list", "",
-            "Lists all resource limits that you have permission to see, and how much of each limit is in use",
+            "Lists all resource limits that you have permission to see, and how much of each limit is in use. Needs a Quorate "
+            + "member",
             "etcdctl limit list -w table", _ => { }, ListAsync),
         new("limit delete", $"{Subject} [limit...]",
             "Deletes resource limits of a user or a key prefix: the limits given as arguments (such as \"watchers\"), or all of "
-            + "them if none is given",
+            + "them if none is given. Needs a Quorate member",
             "etcdctl limit delete user app watchers", _ => { }, DeleteAsync),
     ];
 

@@ -18,20 +18,23 @@ internal static class MaintenanceCommands
         new("alarm list", "", "Lists all active alarms", "etcdctl alarm list", _ => { },
             context => AlarmAsync(context, "list", new AlarmRequest())),
         new("alarm disarm", "", "Clears all active alarms", "etcdctl alarm disarm", _ => { }, DisarmAsync),
-        new("defrag", "[--cluster]", "Defragments the database of the member at each endpoint",
+        new("defrag", "[--cluster]", "Defragments the database of the member at each endpoint. Learners refuse it",
             "etcdctl defrag --cluster", DefragFlags, DefragAsync),
         new("move-leader", "<memberID|name>",
             "Transfers the leadership to another member; the current leader must be among the endpoints",
             "etcdctl move-leader c89feb932daef420", _ => { }, MoveLeaderAsync),
-        new("downgrade validate", "<TARGET_VERSION>", "Checks whether the cluster can be downgraded to a version",
+        new("downgrade validate", "<TARGET_VERSION>",
+            "Checks whether the cluster can be downgraded to a version. Needs a member at version 3.5 or later",
             "etcdctl downgrade validate 3.6", _ => { },
             context => DowngradeAsync(context, DowngradeRequest.Types.DowngradeAction.Validate)),
         new("downgrade enable", "<TARGET_VERSION>",
-            "Starts a downgrade of the cluster to the given etcd version, so that members can then be restarted with that "
-            + "version",
+            "Starts a downgrade of the cluster to the previous minor version of etcd, so that members can then be restarted with "
+            + "that version. Needs a member at version 3.5 or later",
             "etcdctl downgrade enable 3.6", _ => { },
             context => DowngradeAsync(context, DowngradeRequest.Types.DowngradeAction.Enable)),
-        new("downgrade cancel", "", "Cancels the downgrade that is in progress", "etcdctl downgrade cancel", _ => { },
+        new("downgrade cancel", "",
+            "Cancels the downgrade that is in progress. Needs a member at version 3.5 or later",
+            "etcdctl downgrade cancel", _ => { },
             context => DowngradeAsync(context, DowngradeRequest.Types.DowngradeAction.Cancel)),
     ];
 

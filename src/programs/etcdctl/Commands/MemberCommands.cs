@@ -23,7 +23,8 @@ internal static class MemberCommands
 
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("member add", "<memberName> [options]", "Adds a member to the cluster, and prints the settings to start it with",
+        new("member add", "<memberName> [options]",
+            "Adds a member to the cluster, and with -w simple prints the settings to start it with",
             "etcdctl member add etcd04 --peer-urls=http://192.168.10.117:2380",
             flags => MemberChangeRunner.Flags(PeerUrls(flags)).Add(s_learner, s_promote),
             AddAsync),

@@ -28,8 +28,9 @@ internal static class MirrorCommand
     private static readonly Flag<string> s_destCaCert = Flag.Text("dest-cacert", "",
         "File with the CA certificates that verify the destination's certificates");
     private static readonly Flag<bool> s_destInsecureTransport = Flag.Boolean("dest-insecure-transport",
-        "Connect to the destination without TLS, unless its URL begins with https://. Setting --dest-cacert or --dest-cert "
-        + "also turns TLS on", initial: true);
+        "Connect to the destination without TLS, unless its URL begins with https://. Without a scheme, --dest-cacert, "
+        + "--dest-cert or --dest-profile also turns TLS on",
+        initial: true);
     private static readonly Flag<string> s_destUser = Flag.Text("dest-user", "",
         "User to authenticate as at the destination, in the form NAME or NAME:PASSWORD");
     private static readonly Flag<string> s_destPassword = Flag.Text("dest-password", "", "Password of --dest-user");
@@ -39,7 +40,8 @@ internal static class MirrorCommand
 
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("make-mirror", "[options] <destination>", "Copies keys to another cluster, and then keeps the copies up to date",
+        new("make-mirror", "[options] <destination>",
+            "Copies keys to another cluster, and then keeps the copies up to date. The copies have no leases",
             "etcdctl make-mirror other.example.com:2379", Flags, RunAsync),
     ];
 

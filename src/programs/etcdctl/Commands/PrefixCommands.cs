@@ -12,11 +12,13 @@ internal static class PrefixCommands
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         Create("changes", "[prefix] [options]",
-            "Lists past changes to the keys under a prefix. To read them from a backup, use \"etcdutl changes\"",
+            "Lists past changes to the keys under a prefix, back to the last compaction. Times need a Quorate member with its "
+            + "console enabled. They are approximate, and a --since before the first recorded time lists all changes. To read "
+            + "changes from a backup, use \"etcdutl changes\"",
             "etcdctl changes /config/ --since 10m", ChangesCommand.Flags, ChangesCommand.RunAsync),
         Create("undo", "<prefix> [options]",
-            "Reverts the keys under a prefix to an earlier state, after showing the planned writes. To read that state from a "
-            + "backup, use \"etcdutl undo\"",
+            "Reverts the keys under a prefix to an earlier state, after showing the planned writes. If that state is compacted, "
+            + "read it from a backup with \"etcdutl undo\"",
             "etcdctl undo /config/ --revision 41", UndoCommand.Flags, UndoCommand.RunAsync),
         Create("export", "[prefix] [options]",
             "Writes the keys under a prefix at one revision as JSON, sorted and readable in a diff",

@@ -15,7 +15,8 @@ internal static class SnapshotCommand
 {
     public static readonly IReadOnlyList<CtlCommand> All =
     [
-        new("snapshot save", "<filename>", "Saves a snapshot of one member's database to a file",
+        new("snapshot save", "<filename>",
+            "Saves a snapshot of one member's database to a file. Give one endpoint, or a profile from which it chooses one",
             "etcdctl snapshot save backup.db", _ => { }, RunAsync),
     ];
 

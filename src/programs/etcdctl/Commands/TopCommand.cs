@@ -14,9 +14,10 @@ internal static class TopCommand
         "What the rows are: caller (user and host), user, prefix, key or member for the load; holder for the connections, "
         + "leases and watchers that each caller has now; call for running calls, the oldest first");
     private static readonly Flag<string> s_sort = Flag.Choice("sort", "share", TopReport.Sorts,
-        "Order of the rows: calls, writes, bytes, time, watchers, or share (of calls, bytes and time together)");
+        "Order of the rows: calls, writes, bytes, time, watchers, or share (of calls, bytes and time together). Not for "
+        + "--by=holder or --by=call");
     private static readonly Flag<TimeSpan> s_window = Flag.Duration("window", "1m0s",
-        "How far to look back, from 1s to 1h; rounded up by at most 5s")
+        "How far to look back, from 1s to 1h; rounded up by at most 5s. Not for --by=holder or --by=call")
         .Where(window => window.TotalSeconds is >= 1 and <= 3600, "must be between 1s and 1h");
     private static readonly Flag<long> s_depth = Flag.Unsigned("depth", 0,
         "With --by=prefix, group at this level, from 1 to 6. 0 lists all levels; a folder includes its subfolders")
@@ -26,9 +27,10 @@ internal static class TopCommand
     private static readonly TimeSpan s_refresh = TimeSpan.FromSeconds(2);
 
     public static readonly CtlCommand Command = new("top", "[options]",
-        "Shows who loads the cluster, summed over all members. TIME is how long calls were in progress per second, and "
+        "Shows who loads the cluster, summed over its Quorate members. TIME is how long calls were in progress per second, and "
         + "FAILED counts errors and failed compare-and-swaps; -w table has more figures. On a terminal it refreshes until you "
-        + "press Ctrl+C; in a pipe or with -w json it prints once. Users without the root role see only themselves",
+        + "press Ctrl+C; in a pipe or with -w json it prints once. Users without the root role see only themselves, and cannot "
+        + "use --by=prefix or --by=key",
         "etcdctl top --by=prefix --sort=bytes", flags => flags
             .Add(s_by, s_sort, s_window, s_depth, s_once, s_limit, CommonFlags.SimpleTableOrJson),
         RunAsync);

@@ -14,7 +14,8 @@ namespace Quorate.Etcdctl.Commands;
 internal static class WatchCommand
 {
     private static readonly Flag<bool> s_interactive = Flag.Boolean("interactive",
-        "Read the commands \"watch\" and \"progress\" from standard input, one per line", 'i');
+        "Read the commands \"watch\" and \"progress\" from standard input, one per line. Each watch takes its key and flags from "
+        + "its own line", 'i');
     private static readonly Flag<bool> s_prefix = Flag.Boolean("prefix", "Watch all keys that begin with the given key");
     private static readonly Flag<long> s_rev = Flag.Integer("rev", 0, "Revision to start from; 0 means the next change");
     private static readonly Flag<bool> s_prevKv = Flag.Boolean("prev-kv", "Also print each changed key with its previous value");

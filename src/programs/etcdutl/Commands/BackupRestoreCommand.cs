@@ -16,15 +16,16 @@ internal static class BackupRestoreCommand
     private static readonly Flag<string> s_dataDir = Flag.Text("data-dir", "",
         "Data directory to create, which must be missing or empty (required)").Required();
     private static readonly Flag<long> s_revision = Flag.Unsigned("revision", 0,
-        "Revision to restore; without --revision and --time, the latest one");
+        "Revision to restore; without --revision and --time, the latest one. After an unaccepted wipe or restore of the cluster, "
+        + "give one of them or --history");
     private static readonly Flag<DateTimeOffset?> s_time = Flag.Time("time",
         $"Point in time to restore, such as {TimeText.Examples}");
     private static readonly Flag<string> s_history = Flag.Text("history", "",
         "Backup series to restore from, such as history-0001. A backup starts a new series "
         + "whenever the cluster is wiped or restored; \"backup list\" shows them");
     private static readonly Flag<string> s_point = Flag.Text("point", "",
-        "Token that this command printed when it restored the first member. Pass it when restoring the other members, so "
-        + "that all members get identical data");
+        "Token that this command printed when it restored the first member. Pass it when restoring the other members, so that "
+        + "all members get identical data. It replaces --revision, --time, --history, --exact and --lease-ttl");
     private static readonly Flag<TimeSpan> s_leaseTtl = Flag.Text("lease-ttl", "1d",
         "TTL for restored leases whose original TTL is not in the backup")
         .Select(text => BackupRunCommand.ParseDays("lease-ttl", text));

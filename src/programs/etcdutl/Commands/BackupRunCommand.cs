@@ -20,9 +20,10 @@ internal static class BackupRunCommand
     private static readonly Flag<string> s_keep = Flag.Text("keep", "",
         "How long to keep old snapshots and changes in the backup, such as 7d or 36h; by default, nothing is deleted");
     private static readonly Flag<TimeSpan> s_saveInterval = Flag.Duration("save-interval", "10s",
-        "How often the changes received from the cluster are written to the backup");
+        "How often the changes received from the cluster are written to the backup; less than 100ms counts as 100ms");
     private static readonly Flag<TimeSpan> s_baseInterval = Flag.Text("base-interval", "1d",
-        "How often a new full snapshot is taken").Select(text => ParseDays("base-interval", text));
+        "How often a new full snapshot is taken. Some events, such as a new series, cause one "
+        + "sooner").Select(text => ParseDays("base-interval", text));
     private static readonly Flag<string> s_metricsAddr = Flag.Text("metrics-addr", "",
         "Address and port at which to serve /metrics, such as 127.0.0.1:9379, or :9379 for all interfaces");
 

@@ -11,11 +11,12 @@ internal static class BackupStoreFlags
     private static readonly Flag<string> s_s3Endpoint = Flag.Text("s3-endpoint", "",
         "URL of an S3-compatible service; by default the URL in $AWS_ENDPOINT_URL, or else Amazon S3");
     private static readonly Flag<string> s_s3Region = Flag.Text("s3-region", "",
-        "Region of the bucket; by default the region in $AWS_REGION or the AWS profile, or else us-east-1");
+        "Region of the bucket; by default the region in $AWS_REGION, $AWS_DEFAULT_REGION or the AWS profile, or else us-east-1");
     private static readonly Flag<string> s_s3CaCert = Flag.Text("s3-cacert", "",
         "File with the CA certificates that verify the S3 service");
     private static readonly Flag<bool> s_s3VirtualHosted = Flag.Boolean("s3-virtual-hosted",
-        "Put the bucket name in the host name of S3 requests instead of in their path");
+        "Put the bucket name in the host name of requests to a custom S3 endpoint instead of in their path. For Amazon S3, that "
+        + "is the default");
     private static readonly Flag<TimeSpan> s_s3RetryTime = Flag.Duration("s3-retry-time", "1m0s",
         "How long a failing request to S3 is retried during an outage");
     private static readonly Flag<string> s_compression = Flag.Choice("compression", "gzip", ["gzip", "none"],

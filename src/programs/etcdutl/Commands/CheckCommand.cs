@@ -15,8 +15,8 @@ internal static class CheckCommand
     private static readonly Flag<string> s_walDir = Flag.Text("wal-dir", "",
         "Directory of the write-ahead log, if it is not in the data directory");
     private static readonly Flag<string> s_targetVersion = Flag.Text("target-version", "",
-        "etcd version with which the data directory must be compatible, such as 3.6; by default, the next minor version "
-        + "after the cluster's current version").Suggest("3.5", "3.6", "3.7");
+        "etcd version with which the data directory must be compatible, such as 3.6; by default, the next minor version after "
+        + "the cluster's current version, but at most 3.7").Suggest("3.5", "3.6", "3.7");
 
     private static readonly Version s_newest = new(3, 7);
 

@@ -21,7 +21,8 @@ internal static class RecoverCommand
         "WAL directories, if kept outside the data directories. Give one per data directory, in the same order as the data "
         + "directories");
     private static readonly Flag<bool> s_apply = Flag.Boolean("apply",
-        "Create a new one-member cluster in --data-dir; without this flag, the command only prints the recovery steps");
+        "Create a new one-member cluster in --data-dir; without this flag, the command only prints the recovery steps. The "
+        + "flag is refused if the directories still form a quorum, except with --new-peer-urls");
     private static readonly Flag<string> s_newPeerUrls = Flag.Text("new-peer-urls", "",
         "New peer URLs for members whose address has changed, as NAME=URL,... With this flag, the recovery creates a new "
         + "cluster even if a majority of the members still have their data and could simply be restarted");

@@ -7,7 +7,8 @@ internal sealed class ClusterSecretFlags(FlagReader flags)
 {
     public Flag<string> File { get; } = flags.Text("cluster-secret", "",
         "Path of a file from 'etcdctl cluster secret new'. The member issues and renews its own certificates with it, requires "
-        + "certificates on both ports, and enables authentication in a new cluster. Only Quorate has these flags.");
+        + "certificates on both ports, and enables authentication in a new cluster. It excludes the flags for certificate, key "
+        + "and CA files. Only Quorate has these flags.");
 
     public Flag<IReadOnlyList<string>> Hosts { get; } = flags.List("cluster-secret-hosts", "",
         "Comma-separated host names and IP addresses to add to this member's certificates, such as those of a load balancer.",

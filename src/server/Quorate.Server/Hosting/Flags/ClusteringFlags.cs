@@ -33,7 +33,8 @@ internal sealed class ClusteringFlags(FlagReader flags)
         "Use Raft's pre-vote phase, which keeps a member that rejoins the cluster from forcing a new election.");
 
     public Flag<long> LeaderPriority { get; } = flags.OnlyInQuorate.Integer("leader-priority", "0",
-        "The leader hands over to a voter with a higher priority that has been healthy for a minute. Only Quorate has it.");
+        "The leader hands over to a voter with a higher priority that has been healthy for a minute, or longer after a recent "
+        + "handover. Only Quorate has it.");
 
     public Flag<string> Zone { get; } = flags.OnlyInQuorate.Text("zone", "",
         "The failure domain of this member, for 'etcdctl member status' and the choice of a spare. Only Quorate has it.");

@@ -18,7 +18,8 @@ internal sealed class FeatureFlags(FlagReader flags)
         "Time between corruption checks, in which the leader compares hashes of all members' data; 0 disables them.");
 
     public Flag<TimeSpan> CompactHashCheckTime { get; } = flags.Duration("compact-hash-check-time", "1m",
-        "Time between checks in which the leader compares the hashes that the members computed during compaction.");
+        "Time between checks in which the leader compares the hashes that the members computed during compaction. A mismatch "
+        + "raises an alarm only with the feature gate CompactHashCheck.");
 
     public Flag<string> DivergenceCheck { get; } = flags.OnlyInQuorate.Text("divergence-check", "stop",
         "What this member does if its data differs from the data of the members that run Go etcd: 'stop' (stop serving clients "
@@ -39,7 +40,7 @@ internal sealed class FeatureFlags(FlagReader flags)
         zeroMeans: "10ms");
 
     public Flag<TimeSpan> WatchProgressNotifyInterval { get; } = flags.Duration("watch-progress-notify-interval", "0",
-        "Time between progress notifications for watches that request them.",
+        "Time between progress notifications for idle watches that request them, at least 100ms, plus up to a tenth at random.",
         zeroMeans: "10m");
 
     public Flag<TimeSpan> DowngradeCheckTime { get; } = flags.Duration("downgrade-check-time", "5s",

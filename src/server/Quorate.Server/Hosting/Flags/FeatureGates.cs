@@ -21,10 +21,12 @@ public sealed class FeatureGates
         [nameof(InitialCorruptCheck)] = (false, "After a restart, compare the data with other members before serving clients."),
         [nameof(LeaseCheckpoint)] = (false, "Replicate the remaining TTL of long leases, so a new leader does not reset it."),
         [nameof(LeaseCheckpointPersist)] = (false,
-            "Store the remaining TTL of leases in the database. Requires LeaseCheckpoint."),
+            "Store the remaining TTL of leases in the database. Requires LeaseCheckpoint, which does so by itself from cluster "
+            + "version 3.6."),
         [nameof(PriorityRequest)] = (false,
-            "Keep accepting lease revocations when an overloaded member already rejects other requests."),
-        [nameof(SetMemberLocalAddr)] = (false, "Connect to peers from the IP address in --initial-advertise-peer-urls."),
+            "Accept lease revocations up to twice the backlog at which an overloaded member rejects other writes."),
+        [nameof(SetMemberLocalAddr)] = (false,
+            "Connect to peers from the first non-loopback IP address in --initial-advertise-peer-urls."),
         [StopOnDefrag] = (false, "Report NOT_SERVING in the gRPC health service during a defragmentation."),
         ["TxnModeWriteWithSharedBuffer"] = (true, NoEffect),
     };

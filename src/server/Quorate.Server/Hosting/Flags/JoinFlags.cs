@@ -11,14 +11,14 @@ internal sealed class JoinFlags(FlagReader flags)
         + "cluster init' if there is no cluster yet. A member with data restarts as usual. Only Quorate has the --join flags.");
 
     public Flag<bool> AsLearner { get; } = flags.Boolean("join-as-learner", "false",
-        "With --join, remain a learner (a non-voting member) instead of becoming a voter.");
+        "With --join, remain a learner (a non-voting member) instead of becoming a voter. It excludes --voters.");
 
     public Flag<long> Voters { get; } = flags.Unsigned("voters", "0",
         "With --join, wait as a spare while the cluster has this many voters. 0 always joins.");
 
     public Flag<TimeSpan> ReplaceDeadAfter { get; } = flags.Duration("replace-dead-after", "0s",
-        "With --voters, let this spare replace a voter from which a majority has not heard for this long, such as 10m. 0 never "
-        + "does.");
+        "With --voters=3 or more, let this spare replace a voter from which a majority has not heard for this long, such as 10m. "
+        + "0 never does.");
 
     public Flag<string> CaCert { get; } = flags.Text("join-cacert", "",
         "Path of the CA certificates that verify the members at the --join URLs. The default is --trusted-ca-file.");

@@ -26,15 +26,16 @@ internal sealed class LoggingFlags(FlagReader flags)
         + "no limit.");
 
     public Flag<string> AuditLog { get; } = flags.OnlyInQuorate.Text("audit-log", "",
-        "File, or 'stdout', to which this member writes a JSON line for each change and refusal that it serves: who, from "
-        + "where, which keys, and the outcome. It has no values, passwords or tokens.");
+        "File, or 'stdout', to which this member writes a JSON line for each change, login, failed write and denied read that it "
+        + "serves: who, from where, which keys, and the outcome. It has no values, passwords or tokens.");
 
     public Flag<string> AuditLogRotation { get; } = flags.OnlyInQuorate.Text("audit-log-rotation-config-json",
         "{\"maxsize\": 100, \"maxbackups\": 10}",
-        "When to rotate the audit log, and which old files to keep, in the form of --log-rotation-config-json.");
+        "When to rotate the audit log, and which old files to keep, in the form of --log-rotation-config-json. Only regular "
+        + "files are rotated.");
 
     public Flag<TimeSpan> WarningUnaryRequestDuration { get; } = flags.Duration("warning-unary-request-duration", "300ms",
-        "Log a warning for each unary (non-streaming) request that takes longer than this.");
+        "Log a warning for each unary (non-streaming) request that takes longer than this, except Lock and Campaign.");
 
     public Flag<TimeSpan> WarningApplyDuration { get; } = flags.Duration("warning-apply-duration", "100ms",
         "Log a warning for each request that takes longer than this to apply.");

@@ -95,7 +95,8 @@ internal sealed class MemberFlags(FlagReader flags)
         + "disconnected.");
 
     public Flag<TimeSpan> GrpcKeepAliveInterval { get; } = flags.Duration("grpc-keepalive-interval", "2h",
-        "Time after which the server pings an idle client connection to check that it is alive; 0 disables these pings.");
+        "Time after which the server pings an idle client connection to check that it is alive. The minimum is 1s; 0 disables "
+        + "these pings.");
 
     public Flag<TimeSpan> GrpcKeepAliveTimeout { get; } = flags.Duration("grpc-keepalive-timeout", "20s",
         "Close a client's connection if the client does not respond to a keepalive ping within this time; 0 disables keepalive "
@@ -121,7 +122,8 @@ internal sealed class MemberFlags(FlagReader flags)
         key: FlagReader.NoKey);
 
     public Flag<string> ConfigFile { get; } = flags.Text("config-file", "",
-        "Path of a YAML configuration file. If set, all other flags and environment variables are ignored.",
+        "Path of a YAML configuration file. If set, other flags and their variables are ignored, but --cluster-secret is an "
+        + "error unless the file also has a secret.",
         key: FlagReader.NoKey);
 
     public Flag<bool> Version { get; } = flags.Boolean("version", "false",

@@ -41,7 +41,8 @@ internal sealed class SecurityFlags(FlagReader flags)
         key: ClientSection + "allowed-cn");
 
     public Flag<IReadOnlyList<string>> ClientCertAllowedHostname { get; } = flags.List("client-cert-allowed-hostname", "",
-        "Comma-separated host names. If set, a client's certificate must be valid for one of them.",
+        "Comma-separated host names. If set, a client's certificate must be valid for one of them. It needs --client-cert-auth "
+        + "or --trusted-ca-file.",
         key: ClientSection + "allowed-hostname");
 
     public Flag<string> TrustedCaFile { get; } = flags.Text("trusted-ca-file", "",
@@ -50,7 +51,7 @@ internal sealed class SecurityFlags(FlagReader flags)
         key: ClientSection + "trusted-ca-file");
 
     public Flag<bool> AutoTls { get; } = flags.Boolean("auto-tls", "false",
-        "Generate a self-signed certificate for client connections.",
+        "Generate a self-signed certificate for client connections, unless --cert-file is set.",
         key: ClientSection + "auto-tls");
 
     public Flag<string> PeerCertFile { get; } = flags.Text("peer-cert-file", "",
@@ -79,15 +80,18 @@ internal sealed class SecurityFlags(FlagReader flags)
         key: PeerSection + "trusted-ca-file");
 
     public Flag<bool> PeerAutoTls { get; } = flags.Boolean("peer-auto-tls", "false",
-        "Generate a self-signed certificate for peer connections. Other members' certificates are then not verified.",
+        "Generate a self-signed certificate for peer connections, unless --peer-cert-file is set. With it, this member does not "
+        + "verify the members that it connects to.",
         key: PeerSection + "auto-tls");
 
     public Flag<IReadOnlyList<string>> PeerCertAllowedCn { get; } = flags.List("peer-cert-allowed-cn", "",
-        "Comma-separated common names (CN). If set, a peer's certificate must have one of them.",
+        "Comma-separated common names (CN). If set, a peer's certificate must have one of them. Incoming connections are checked "
+        + "only if they require a certificate.",
         key: PeerSection + "allowed-cn");
 
     public Flag<IReadOnlyList<string>> PeerCertAllowedHostname { get; } = flags.List("peer-cert-allowed-hostname", "",
-        "Comma-separated host names. If set, a peer's certificate must be valid for one of them.",
+        "Comma-separated host names. If set, a peer's certificate must be valid for one of them. Incoming connections are "
+        + "checked only if they require a certificate. It excludes --peer-cert-allowed-cn.",
         key: PeerSection + "allowed-hostname");
 
     public Flag<string> PeerCrlFile { get; } = flags.Text("peer-crl-file", "",
@@ -102,7 +106,8 @@ internal sealed class SecurityFlags(FlagReader flags)
         "Validity of the certificates that --auto-tls and --peer-auto-tls generate, in years.");
 
     public Flag<IReadOnlyList<string>> CipherSuites { get; } = flags.List("cipher-suites", "",
-        "Comma-separated cipher suites to allow for TLS 1.2. If empty, the system's defaults are used.");
+        "Comma-separated cipher suites to allow for TLS 1.2. If empty, the system's defaults are used. It is refused on Windows, "
+        + "and with --tls-min-version=TLS1.3.");
 
     public Flag<string> TlsMinVersion { get; } = flags.Text("tls-min-version", "TLS1.2",
         "Minimum TLS version: TLS1.2 or TLS1.3.");
@@ -111,7 +116,8 @@ internal sealed class SecurityFlags(FlagReader flags)
         "Maximum TLS version: TLS1.2 or TLS1.3. If empty, it is TLS1.3.");
 
     public Flag<string> Console { get; } = flags.OnlyInQuorate.Text("console", "true",
-        "Serve the console, a web UI for the cluster, at /console/ on the client URLs: true, false or read-only.",
+        "Serve the console, a web UI for the cluster, at /console/ on the client URLs: true, false or read-only. It needs "
+        + "--enable-grpc-gateway.",
         validate: value => value == "read-only" || GoValues.TryBoolean(value, out _) ? null : "must be true, false or read-only");
 
     public Flag<IReadOnlyList<string>> Cors { get; } = flags.List("cors", "*",

@@ -16,5 +16,5 @@ internal sealed class TracingFlags(FlagReader flags)
         "Instance ID in traces. Use a different ID on each member.");
 
     public Flag<long> SamplingRate { get; } = flags.Integer("distributed-tracing-sampling-rate", "0",
-        "Number of requests per million to trace. A request is always traced if the client's trace context marks it as sampled.");
+        "Number of requests per million to trace. If a request has a trace context, its sampled flag decides instead.");
 }
