@@ -35,7 +35,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     public static readonly Flag<long> MaxRecvBytes = Flag.Bytes("max-recv-bytes", 0,
         "Largest response to accept, in bytes; 0 means no limit");
     public static readonly Flag<bool> InsecureTransport = Flag.Boolean("insecure-transport",
-        "Connect without TLS, unless an https:// endpoint or another TLS flag is given. An http:// endpoint never uses TLS",
+        "Connect without TLS, unless an https:// endpoint or another TLS flag is given",
         initial: true);
     public static readonly Flag<bool> InsecureDiscovery = Flag.Boolean("insecure-discovery",
         "Also use endpoints without TLS that --discovery-srv finds", initial: true);
