@@ -53,7 +53,7 @@ internal static class UtlProgram
             "etcdutl backup restore /backup/etcd --time 2026-12-23T10:00Z --data-dir m1.etcd",
             BackupRestoreCommand.Flags, BackupRestoreCommand.Run),
         new("backup run", "",
-            "Backs up a cluster until the command is stopped: saves a snapshot, and then every later change to the keys. With "
+            "Backs up a cluster until the command is stopped: saves a snapshot, and then follows the changes to keys. With "
             + "authentication, it needs the root role",
             "etcdutl backup run --endpoints 127.0.0.1:2379 --to /backup/etcd --keep 7d",
             BackupRunCommand.Flags, BackupRunCommand.Run),
