@@ -7,9 +7,15 @@ using Metadata = Grpc.Core.Metadata;
 namespace Quorate.EndToEnd.Tests.Pressure;
 
 /// <summary>
-/// Guards the common calls against creeping costs, by a measure that does not depend on the machine's speed. Each budget is about
+/// Guards the common calls against creeping costs, by the bytes that a member allocates for each of them. Each budget is about
 /// a tenth above what the native executable allocates. Before raising one, compare both builds with bench/side-by-side.
 /// </summary>
+/// <remarks>
+/// A member that competes for the processors allocates up to a tenth more per call, which is the whole margin. The two attributes
+/// put these tests into the stage of CI in which no other tests run.
+/// </remarks>
+[Interop]
+[Collection(typeof(RunsAlone))]
 public sealed class AllocationTests
 {
     private const int Rounds = 5;
