@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Google.Protobuf;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
@@ -57,6 +58,39 @@ public sealed class LargeDeletionTests : IDisposable
         Assert.Equal(Keys, response.Events.Count);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Watchers_that_divide_a_large_deletion_among_them_keep_no_objects_for_most_keys(bool isLate)
+    {
+        string[] keys = [.. Enumerable.Range(0, Keys).Select(number => $"{number:D4}".PadRight(500))];
+        long next = keys.Max(key => _store.Put(key, "").Header.Revision) + 1;
+        List<WatchStream> streams = [.. Enumerable.Range(0, Keys / 100).Select(_ => _store.Watches.Open())];
+        Action[] steps = [Watch, () => Delete("0", ":")];
+        foreach (Action step in isLate ? Enumerable.Reverse(steps) : steps)
+        {
+            step();
+            _store.Watches.Dispatch();
+        }
+
+        List<WatchOutput> responses = [.. streams.SelectMany(Read)];
+        WeakReference[] sent = [.. responses.SelectMany(Send)];
+        GC.Collect();
+
+        Assert.InRange(sent.Count(each => each.IsAlive), 0, 2000);
+        Assert.Equal(keys, responses.SelectMany(each => each.Events).Select(each => each.ToMessage().Kv.Key.ToStringUtf8()));
+        streams.ForEach(stream => stream.Dispose());
+
+        void Watch()
+        {
+            foreach ((int number, WatchStream stream) in streams.Index())
+            {
+                ByteString prefix = Bytes($"{number:D2}"), end = ByteString.CopyFrom(KeyRange.EndOfPrefix(prefix.Span));
+                stream.Create(new WatchCreateRequest { Key = prefix, RangeEnd = end, StartRevision = next });
+            }
+        }
+    }
+
     [Fact]
     public void Lists_that_share_pages_keep_their_own_events_and_take_no_memory_for_consecutive_ones()
     {
@@ -71,7 +105,7 @@ public sealed class LargeDeletionTests : IDisposable
             {
                 if (Wants(list, number))
                 {
-                    lists[list].Append(events[number], ref pages);
+                    lists[list].Append(events[number], (long)number * events[0].Size, ref pages);
                 }
             }
         }

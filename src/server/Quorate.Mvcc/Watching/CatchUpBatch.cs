@@ -243,7 +243,7 @@ internal sealed class CatchUpBatch : IDisposable
                 {
                     made ??= new WatchEvent(
                         new Change(parts.Key.ToArray(), isTombstone ? null : row.ToArray(), parts.Created), main);
-                    interest.Events.Append(made, ref pages, keys);
+                    interest.Events.Append(made, size, ref pages, keys);
                     bytes += (long)made.Size * interest.Watchers.Count;
                 }
             }

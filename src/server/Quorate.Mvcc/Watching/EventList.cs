@@ -51,14 +51,18 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
     /// <summary>
     /// Appends an event. The first events are stored in the list itself, and later ones in <paramref name="pages"/>.
     /// </summary>
+    /// <param name="bytesOfAllLists">
+    /// The size of the events so far in all lists that share <paramref name="pages"/>. The allowance for deletions is common to
+    /// these lists, because one deletion can be divided among any number of watched ranges.
+    /// </param>
     /// <param name="pages">
     /// The store that all lists of one revision, or of one read of the history, share. The caller passes the same variable for
     /// each list. It is null until the first list needs it.
     /// </param>
     /// <param name="keys">The index in which deleted keys can be found, as for <see cref="SharedEventStorage.Add"/>.</param>
-    public void Append(WatchEvent change, ref SharedEventStorage? pages, KeyIndexView? keys = null)
+    public void Append(WatchEvent change, long bytesOfAllLists, ref SharedEventStorage? pages, KeyIndexView? keys = null)
     {
-        if (Count == _ownCount && Count < MostOwn && (Bytes < MostOwnBytes || !change.Change.IsDelete))
+        if (Count == _ownCount && Count < MostOwn && (bytesOfAllLists < MostOwnBytes || !change.Change.IsDelete))
         {
             AppendOwn(change);
             return;

@@ -429,6 +429,7 @@ public sealed class WatchHub
         Dictionary<WatchGroup, EventList>? several = null;
         SharedEventStorage? pages = null;
         KeyIndexView keys = _keyspace.Keys;
+        long bytes = 0;
         for (int index = 0; index < changes.Count; index++)
         {
             WatchEvent? made = null;
@@ -442,7 +443,8 @@ public sealed class WatchHub
                     several?.Add(first, events);
                 }
 
-                events.Append(made ??= new WatchEvent(change, revision), ref pages, keys);
+                events.Append(made ??= new WatchEvent(change, revision), bytes, ref pages, keys);
+                bytes += made.Size;
                 if (several is null)
                 {
                     Post(first, events, idle, leftOut);
