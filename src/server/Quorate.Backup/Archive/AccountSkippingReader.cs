@@ -19,11 +19,13 @@ internal sealed class AccountSkippingReader(Stream file)
     /// Reads the next <c>size</c> bytes of a file as a record, and returns it encoded again without its users and roles. Returns
     /// null if the record is malformed or cut short.
     /// </summary>
-    public static byte[]? Read(Stream file, int size)
+    /// <param name="buffer">Holds the result. Reusing it avoids megabytes of garbage for each large record of changes.</param>
+    public static ArraySegment<byte>? Read(Stream file, int size, MemoryStream buffer)
     {
+        buffer.SetLength(0);
         try
         {
-            return new AccountSkippingReader(file).ReadMessage(size, isBase: false);
+            return new AccountSkippingReader(file).CopyMessage(size, buffer, isBase: false);
         }
         catch (Exception error) when (error is EndOfStreamException or FormatException)
         {
@@ -31,9 +33,8 @@ internal sealed class AccountSkippingReader(Stream file)
         }
     }
 
-    private byte[] ReadMessage(long size, bool isBase)
+    private ArraySegment<byte> CopyMessage(long size, MemoryStream message, bool isBase)
     {
-        using var message = new MemoryStream();
         using var output = new CodedOutputStream(message, leaveOpen: true);
         long end = _position + size;
         while (_position < end)
@@ -47,11 +48,21 @@ internal sealed class AccountSkippingReader(Stream file)
                     break;
                 case WireType.LengthDelimited when ReadVarint() is >= 0 and long length && length <= end - _position:
                     output.WriteTag(tag);
-                    output.WriteBytes(UnsafeByteOperations.UnsafeWrap(ReadField(GetTagFieldNumber(tag), length, isBase)));
+                    if (ReadSubstitute(GetTagFieldNumber(tag), length, isBase) is { } substitute)
+                    {
+                        output.WriteBytes(UnsafeByteOperations.UnsafeWrap(substitute));
+                    }
+                    else
+                    {
+                        output.WriteLength((int)length);
+                        output.Flush();
+                        CopyBytes(length, message);
+                    }
+
                     break;
                 case (WireType.Fixed32 or WireType.Fixed64) and var type:
                     // This version defines no fields of fixed size, so a later version has written this one. Skip it.
-                    ReadBytes(type == WireType.Fixed32 ? sizeof(int) : sizeof(long), substitute: []);
+                    ReadPart(type == WireType.Fixed32 ? sizeof(int) : sizeof(long));
                     break;
                 default:
                     throw new FormatException();
@@ -59,29 +70,43 @@ internal sealed class AccountSkippingReader(Stream file)
         }
 
         output.Flush();
-        return _position == end ? message.ToArray() : throw new FormatException();
+        return _position == end ? new(message.GetBuffer(), 0, (int)message.Length) : throw new FormatException();
     }
 
-    private byte[] ReadField(int number, long length, bool isBase) => (isBase, number) switch
+    /// <summary>
+    /// Reads a field that may contain users and roles, and returns the bytes that replace it. For any other field, it reads
+    /// nothing and returns null.
+    /// </summary>
+    private byte[]? ReadSubstitute(int number, long length, bool isBase)
     {
-        (false, Record.BaseFieldNumber) => ReadMessage(length, isBase: true),
-        (false, Record.AccountsFieldNumber) => ReadBytes(length, s_noAccounts),
-        (false, Record.AuthAndMembersFieldNumber) or (true, BaseSnapshot.AuthAndMembersFieldNumber) => ReadBytes(length, []),
-        _ => ReadBytes(length, substitute: null),
-    };
-
-    /// <param name="substitute">If this is not null, the bytes are skipped, and this array is returned in their place.</param>
-    private byte[] ReadBytes(long length, byte[]? substitute)
-    {
-        using var kept = new MemoryStream();
-        for (_position += length; length > 0; length -= _part.Length)
+        switch (isBase, number)
         {
-            Span<byte> next = _part.AsSpan(0, (int)Math.Min(length, _part.Length));
-            file.ReadExactly(next);
-            kept.Write(substitute is null ? next : []);
+            case (false, Record.BaseFieldNumber):
+                return [.. CopyMessage(length, new MemoryStream(), isBase: true)];
+            case (false, Record.AccountsFieldNumber):
+                CopyBytes(length, Stream.Null);
+                return s_noAccounts;
+            case (false, Record.AuthAndMembersFieldNumber) or (true, BaseSnapshot.AuthAndMembersFieldNumber):
+                CopyBytes(length, Stream.Null);
+                return [];
+            default:
+                return null;
         }
+    }
 
-        return substitute ?? kept.ToArray();
+    private void CopyBytes(long length, Stream target)
+    {
+        for (; length > 0; length -= _part.Length)
+        {
+            target.Write(ReadPart((int)Math.Min(length, _part.Length)));
+        }
+    }
+
+    private ReadOnlySpan<byte> ReadPart(int length)
+    {
+        file.ReadExactly(_part, 0, length);
+        _position += length;
+        return _part.AsSpan(0, length);
     }
 
     private long ReadVarint()
@@ -89,7 +114,7 @@ internal sealed class AccountSkippingReader(Stream file)
         long value = 0;
         for (int shift = 0; shift < 64; shift += 7)
         {
-            byte next = ReadBytes(1, substitute: null)[0];
+            byte next = ReadPart(1)[0];
             value |= (next & 0x7fL) << shift;
             if (next < 0x80)
             {

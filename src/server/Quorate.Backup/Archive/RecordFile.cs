@@ -63,6 +63,7 @@ internal static class RecordFile
     public static IEnumerable<Record> Read(Stream file, string path, bool needsAccounts = true)
     {
         using var content = new HashCheckingStream(file, path);
+        using var outlines = new MemoryStream();
         var buffer = new byte[1024];
         if (!Fill(content, ref buffer, FirstLine.Length) || !buffer.AsSpan().StartsWith(FirstLine))
         {
@@ -75,8 +76,8 @@ internal static class RecordFile
             int size = count == sizeof(int) ? BinaryPrimitives.ReadInt32LittleEndian(buffer) : -1;
             Record record = size switch
             {
-                > LargeRecord when !needsAccounts => AccountSkippingReader.Read(content, size) is { } outline ? Parse(outline)
-                    : null,
+                > LargeRecord when !needsAccounts =>
+                    AccountSkippingReader.Read(content, size, outlines) is { } outline ? Parse(outline) : null,
                 >= 0 when Fill(content, ref buffer, size) => Parse(buffer.AsSpan(0, size)),
                 _ => null,
             } ?? throw new DamagedBackupException(path, "it contains an invalid record");

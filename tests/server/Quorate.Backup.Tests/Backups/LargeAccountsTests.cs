@@ -1,6 +1,8 @@
+using System.Security.Cryptography;
 using Google.Protobuf;
 using Quorate.Backup.Archive;
 using Quorate.Backup.Archive.Records;
+using Quorate.Protocol.KeyValues;
 using Record = Quorate.Backup.Archive.Records.Record;
 
 namespace Quorate.Backup.Tests.Backups;
@@ -22,6 +24,24 @@ public sealed class LargeAccountsTests
         Assert.Equal(new(accounts) { Description = _description }, Record.Parser.ParseFrom(file.ToArray().AsSpan(4)).Accounts);
     }
 
+    [Fact]
+    public void Skipping_users_and_roles_makes_no_further_copies_of_large_changes()
+    {
+        var change = new Event { Kv = new() { Key = ByteString.CopyFrom(1), Value = ByteString.CopyFrom(new byte[1 << 20]) } };
+        var record = new Record { Changes = new() { Events = { change } } };
+        using var file = new MemoryStream();
+        file.Write("quorate backup 1\n"u8);
+        Enumerable.Range(0, 20).ToList().ForEach(_ => RecordFile.Append(file, record));
+        file.Write(SHA256.HashData(file.ToArray()));
+        file.Position = 0;
+        long before = GC.GetAllocatedBytesForCurrentThread();
+
+        int intact = RecordFile.Read(file, "segment", needsAccounts: false).Count(record.Equals);
+
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 30 << 20);
+        Assert.Equal(20, intact);
+    }
+
     [Theory]
     [InlineData("reading")]
     [InlineData("copy")]
@@ -32,11 +52,11 @@ public sealed class LargeAccountsTests
         using MemoryStream file = new([.. whole, 1, 2, 3]), cut = new(whole[..^100]);
         long before = GC.GetAllocatedBytesForCurrentThread();
 
-        byte[]? outline = AccountSkippingReader.Read(file, whole.Length);
+        byte[]? outline = AccountSkippingReader.Read(file, whole.Length, new())?.ToArray();
 
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 100_000);
         Assert.Equal((With(new()), whole.Length), (Record.Parser.ParseFrom(outline), (int)file.Position));
-        Assert.Null(AccountSkippingReader.Read(cut, whole.Length));
+        Assert.Null(AccountSkippingReader.Read(cut, whole.Length, new()));
 
         Record With(AuthAndMembers lines) => new BackupTime(1L << 40, 7).Mark(kind switch
         {
