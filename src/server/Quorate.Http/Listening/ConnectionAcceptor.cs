@@ -25,6 +25,7 @@ internal sealed class ConnectionAcceptor
     /// The group that takes over the port's HTTP/2 connections from Kestrel; null if Kestrel serves all protocols itself.
     /// </summary>
     private readonly Http2ConnectionGroup? _group;
+    private int _open;
 
     public ConnectionAcceptor(Socket listener, SocketConnectionContextFactory connections, ConnectionLimit limit,
         Supervisor supervisor, bool givesSockets, IReadOnlyList<PortProtocol> sides)
@@ -54,9 +55,10 @@ internal sealed class ConnectionAcceptor
         {
             try
             {
-                await _limit.WaitForRoomAsync(_stopping.Token).ConfigureAwait(false);
+                await _limit.WaitForRoomAsync(() => Volatile.Read(ref _open), _stopping.Token).ConfigureAwait(false);
                 Socket socket = await _listener.AcceptAsync(_stopping.Token).ConfigureAwait(false);
                 _limit.Enter();
+                Interlocked.Increment(ref _open);
                 _supervisor.Observe("connection", RouteAsync(socket));
             }
             catch (Exception) when (_stopping.IsCancellationRequested)
@@ -78,6 +80,12 @@ internal sealed class ConnectionAcceptor
         }
     }
 
+    private void Leave()
+    {
+        _limit.Leave();
+        Interlocked.Decrement(ref _open);
+    }
+
     private async Task RouteAsync(Socket socket)
     {
         try
@@ -86,7 +94,7 @@ internal sealed class ConnectionAcceptor
             if (side is null || !_sides.TryGetValue(side.Value, out Channel<ConnectionContext>? channel))
             {
                 socket.Dispose();
-                _limit.Leave();
+                Leave();
                 return;
             }
 
@@ -99,7 +107,7 @@ internal sealed class ConnectionAcceptor
                 ? new SocketConnectionContext(socket)
                 : _connections.Create(socket);
             connection.Features.Set<IMemoryPoolFeature>(BlockPool.Instance);
-            _limit.LeaveWhenClosed(connection);
+            _limit.Track(connection, Leave);
             if (!channel.Writer.TryWrite(_group is null ? connection : new DetachableConnection(connection, _group)))
             {
                 await connection.DisposeAsync().ConfigureAwait(false);
@@ -108,7 +116,7 @@ internal sealed class ConnectionAcceptor
         catch (Exception error)
         {
             socket.Dispose();
-            _limit.Leave();
+            Leave();
             if (error is not (IOException or SocketException))
             {
                 throw;

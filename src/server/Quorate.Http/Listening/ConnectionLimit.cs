@@ -15,6 +15,12 @@ internal sealed class ConnectionLimit(string kind, ConnectionCapacity memory, lo
     /// <summary>The number of file descriptors that are not available to clients; the same as in etcd.</summary>
     public const int Reserved = 150;
 
+    /// <summary>
+    /// Each port may have this many connections even if the clients of other ports fill the memory. An operator can thus reach a
+    /// full member through a port of their own, and delete the data that leaves no room for connections.
+    /// </summary>
+    public const int LeastPerPort = 16;
+
     /// <summary>The time between attempts to accept a connection during a shortage.</summary>
     public static readonly TimeSpan Pause = TimeSpan.FromMilliseconds(10);
 
@@ -39,8 +45,8 @@ internal sealed class ConnectionLimit(string kind, ConnectionCapacity memory, lo
     public long Open => Volatile.Read(ref _open);
 
     /// <summary>
-    /// The current limit. If several ports share it, each port after the first may exceed it by one connection, because they wait
-    /// for room independently.
+    /// The current limit. If several ports share it, each port after the first may exceed it by <see cref="LeastPerPort"/>
+    /// connections.
     /// </summary>
     public long Most => Math.Min(most, memory.Capacity);
 
@@ -66,10 +72,11 @@ internal sealed class ConnectionLimit(string kind, ConnectionCapacity memory, lo
         new(kind, new ConnectionCapacity(new HeapPlan()) { HasTls = hasTls }, long.MaxValue, log);
 
     /// <summary>Waits until another connection is allowed.</summary>
-    public async Task WaitForRoomAsync(CancellationToken cancellation)
+    /// <param name="openAtPort">Returns the number of the port's connections; null if none are guaranteed to it.</param>
+    public async Task WaitForRoomAsync(Func<int>? openAtPort, CancellationToken cancellation)
     {
         await PaceAsync(cancellation).ConfigureAwait(false);
-        while (Open >= Most)
+        while (Open >= (openAtPort?.Invoke() < LeastPerPort ? most : Most))
         {
             Warn("the connection limit is reached; new connections wait");
             await Task.Delay(Pause, cancellation).ConfigureAwait(false);
@@ -82,11 +89,13 @@ internal sealed class ConnectionLimit(string kind, ConnectionCapacity memory, lo
     /// <summary>Records that a connection has ended.</summary>
     public void Leave() => Interlocked.Decrement(ref _open);
 
-    public void LeaveWhenClosed(ConnectionContext connection)
+    /// <summary>Attaches this limit and its shedder to a connection.</summary>
+    /// <param name="closed">Runs when the connection has ended, and must call <see cref="Leave"/>.</param>
+    public void Track(ConnectionContext connection, Action closed)
     {
         connection.Features.Set(this);
         Shedder?.Track(connection, memory.HeapOfOne);
-        connection.ConnectionClosed.UnsafeRegister(static limit => ((ConnectionLimit)limit!).Leave(), this);
+        connection.ConnectionClosed.UnsafeRegister(static action => ((Action)action!)(), closed);
     }
 
     /// <summary>Counts a stream of this many bytes in <see cref="Memory"/>. Returns false if it must be refused.</summary>

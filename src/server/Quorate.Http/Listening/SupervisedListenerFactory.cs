@@ -84,12 +84,12 @@ internal sealed class SupervisedListenerFactory(IConnectionListenerFactory inner
             Volatile.Write(ref _missed, long.MinValue);
             try
             {
-                await (_limit?.WaitForRoomAsync(_unbound.Token) ?? Task.CompletedTask).ConfigureAwait(false);
+                await (_limit?.WaitForRoomAsync(openAtPort: null, _unbound.Token) ?? Task.CompletedTask).ConfigureAwait(false);
                 ConnectionContext? connection = await RetryAcceptAsync(cancellationToken).ConfigureAwait(false);
                 if (connection is not null && _limit is not null)
                 {
                     _limit.Enter();
-                    _limit.LeaveWhenClosed(connection);
+                    _limit.Track(connection, _limit.Leave);
                 }
 
                 return connection;
