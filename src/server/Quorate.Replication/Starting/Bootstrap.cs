@@ -147,11 +147,13 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         try
         {
             WalSnapshot start = WriteAheadLog.Snapshots(_files, options.LogDirectory).MaxBy(snapshot => snapshot.Index);
+            var trimmer =
+                new AppliedEntryTrimmer(backend.ConsistentIndex, Math.Min(options.SnapshotBytes, options.MaxEntryBytes));
 
             // Open the log first: that makes its last records durable, and the database must not be ahead of the log.
-            (wal, WalContents contents) = WriteAheadLog.Open(_files, options.LogDirectory, start, options.UnsafeNoSync);
+            (wal, WalContents contents) = WriteAheadLog.OpenWith(_files, options.LogDirectory, start, trimmer.Trim, options.UnsafeNoSync);
             InstallReceivedDatabase(snapshots, backend, start.Index);
-            return Restart(snapshots, backend, wal, start, contents);
+            return Restart(snapshots, backend, wal, start, contents, trimmer);
         }
         catch (Exception error)
         {
@@ -162,7 +164,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
     }
 
     private BootstrapResult Restart(SnapshotFiles snapshots, Backend backend, WriteAheadLog wal, WalSnapshot start,
-        WalContents contents)
+        WalContents contents, AppliedEntryTrimmer trimmer)
     {
         Metadata metadata = Metadata.Parser.ParseFrom(contents.Metadata);
         log.LocalId = metadata.NodeID.ToString("x");
@@ -232,12 +234,12 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
             Snapshots = snapshots,
             Lineage = new LocalLineage(_lineage),
             HardState = state.IsEmpty && commit == 0 ? state : state with { Commit = commit },
-            Entries = new RaftLog(start.Index, start.Term, entries),
+            Entries = trimmer.CreateLog(start, entries),
             Configuration = ConfigurationAt(applied, backend.ConsistentIndex, start, cluster.View),
             Applied = applied,
             AppliedTerm = applied > start.Index ? entries[(int)(applied - start.Index - 1)].Term : start.Term,
             SnapshotIndex = start.Index,
-            AppliedBytes = entries.Where(entry => entry.Index <= applied).Sum(entry => (long)entry.Data.Length),
+            AppliedBytes = trimmer.AppliedBytes,
             IsRestart = true,
         };
     }

@@ -5,7 +5,8 @@ namespace Quorate.Storage.Wal;
 
 /// <summary>Collects the content of a log while its records are read.</summary>
 /// <param name="start">The snapshot after which entries are collected; null to collect no entries.</param>
-internal sealed class WalContentCollector(WalSnapshot? start)
+/// <param name="added">Gets the entries after each addition. It may drop their payloads, but must change nothing else.</param>
+internal sealed class WalContentCollector(WalSnapshot? start, Action<List<Entry>>? added = null)
 {
     private ulong? _termAtStart;
 
@@ -128,6 +129,7 @@ internal sealed class WalContentCollector(WalSnapshot? start)
         // An entry replaces an earlier record of the same index and all entries after it.
         Entries.RemoveRange((int)position, Entries.Count - (int)position);
         Entries.Add(entry);
+        added?.Invoke(Entries);
     }
 
     private void ReadSnapshot(ReadOnlyMemory<byte> data, string path, long offset)

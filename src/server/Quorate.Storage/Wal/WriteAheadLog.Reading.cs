@@ -1,3 +1,4 @@
+using Quorate.Raft;
 using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Wal;
@@ -11,8 +12,13 @@ public sealed partial class WriteAheadLog
     /// and the offset. Unless syncs are disabled, all returned content is durable.
     /// </summary>
     public static (WriteAheadLog Log, WalContents Contents) Open(IFileSystem files, string directory, WalSnapshot start,
-        bool unsafeNoSync = false,
-        long segmentLimit = SegmentSize)
+        bool unsafeNoSync = false, long segmentLimit = SegmentSize) =>
+        OpenWith(files, directory, start, added: null, unsafeNoSync, segmentLimit);
+
+    /// <summary>Like <see cref="Open"/>, but lets the caller drop the payloads of entries while they are read.</summary>
+    /// <param name="added">As for <see cref="WalContentCollector"/>. After a repair, reading restarts with a new list.</param>
+    internal static (WriteAheadLog Log, WalContents Contents) OpenWith(IFileSystem files, string directory, WalSnapshot start,
+        Action<List<Entry>>? added, bool unsafeNoSync, long segmentLimit = SegmentSize)
     {
         List<WalSegmentName> names = Select(files, directory, start.Index);
         bool repaired = false;
@@ -26,7 +32,7 @@ public sealed partial class WriteAheadLog
                     segments.Add((name, OpenLocked(files, $"{directory}/{name}")));
                 }
 
-                var reading = new WalContentCollector(start);
+                var reading = new WalContentCollector(start, added);
                 WalSegmentReader last = reading.ReadAll(segments.ConvertAll(segment => segment.Item2), acceptTorn: false);
                 IFile current = segments[^1].Item2;
 

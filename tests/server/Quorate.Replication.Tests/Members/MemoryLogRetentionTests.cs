@@ -127,6 +127,30 @@ public sealed class MemoryLogRetentionTests
         Assert.InRange(cluster[0].Running.Loop.Node.LogEntries.Bytes, 1_000_000, 12 << 20);
     }
 
+    [Fact]
+    public void A_start_loads_only_the_end_of_a_long_applied_log_and_a_lagging_follower_still_gets_every_write()
+    {
+        Start(maxEntryBytes: 512 << 20, catchUpEntries: 5000);
+        VirtualMember away = _cluster.Machines.First(machine => machine != _cluster.Leader);
+        away.Stop();
+        _cluster.Put(_cluster.Leader, "first", "1");
+        Write(20, 100_000);
+        _cluster.Put(_cluster.Leader, "last", "1");
+        _cluster.RunFor(TimeSpan.FromSeconds(3));
+
+        foreach (VirtualMember machine in _cluster.Machines.Where(machine => machine != away))
+        {
+            machine.Stop();
+            machine.Adjust = options => options with { SnapshotBytes = 550_000 };
+            machine.Start();
+            Assert.Equal(5, machine.Running.Loop.Node.LogEntries.Bytes / 100_000);
+        }
+
+        away.Start();
+        _cluster.Until(() => VirtualCluster.Peek(away, "last") == "1");
+        Assert.Equal(("1", 23), (VirtualCluster.Peek(away, "first"), away.Running.Keyspace.Revision));
+    }
+
     private void Start(long maxEntryBytes, long maxBacklogBytes = long.MaxValue, ulong catchUpEntries = 10)
     {
         foreach (VirtualMember machine in _cluster.Machines)
