@@ -58,6 +58,8 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
         await StepAsync("compaction", () => CompactAsync(host, 1 + random.NextInt64(full.Header.Revision)));
         await StepAsync("defragmentation",
             () => _cluster.RequireAsync(host, async calls => await calls.Maintenance.DefragmentAsync(new())));
+        await StepAsync("expiry", () => _cluster.UntilAsync(host,
+            async calls => !(await calls.Leases.LeaseLeasesAsync(new())).Leases.Any(lease => growth.Expires((int)lease.ID))));
         await StepAsync("deletion", () => DeleteAsync(host, growth, pageSize: random.Next(3) == 0 ? 1000 : null));
         RangeResponse empty = await CountAsync();
         Assert.Equal(0, empty.Count);
@@ -119,13 +121,13 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = calls.Watches.Watch();
         await stream.RequestStream.WriteAsync(new() { CreateRequest = new() { Key = AllKeys.Key, RangeEnd = AllKeys.RangeEnd } });
         await stream.ResponseStream.MoveNext();
-        await Growth.RepeatAsync(growth.Leases,
-            number => Growth.AllowRepetitionAsync(calls.Leases.LeaseRevokeAsync(new() { ID = 1 + number })), Growth.ManyCallers);
-        foreach (string name in growth.Names)
+        await Growth.RepeatAsync(growth.Leases, number => growth.Expires(1 + number) ? Task.CompletedTask
+            : Growth.AllowRepetitionAsync(calls.Leases.LeaseRevokeAsync(new() { ID = 1 + number })), Growth.ManyCallers);
+        await Parallel.ForEachAsync(growth.Names, new ParallelOptions { MaxDegreeOfParallelism = 8 }, async (name, _) =>
         {
             await Growth.AllowRepetitionAsync(calls.Auth.UserDeleteAsync(new() { Name = name }));
             await Growth.AllowRepetitionAsync(calls.Auth.RoleDeleteAsync(new() { Role = name }));
-        }
+        });
 
         var rest = new RangeRequest(AllKeys) { KeysOnly = true, Limit = pageSize ?? 0 };
         while (pageSize is not null && await calls.Kv.RangeAsync(rest) is { More: true } page)

@@ -39,6 +39,9 @@ internal sealed class Growth(SmallCluster cluster, Random random) : IDisposable
     /// <summary>Leases have the ids from 1 to this one, or have ended.</summary>
     public int Leases { get; private set; }
 
+    /// <summary>Tells whether the lease with an id expires by itself during the test.</summary>
+    public Func<int, bool> Expires { get; private set; } = _ => false;
+
     /// <summary>The names of the roles that may exist. Each may also have a user.</summary>
     public IEnumerable<string> Names { get; private set; } = [];
 
@@ -113,11 +116,11 @@ internal sealed class Growth(SmallCluster cluster, Random random) : IDisposable
     private Task PutNumberedAsync(int keys) => UntilRefusedAsync(8,
         (calls, number) => PutAllAsync(calls, Enumerable.Range(128 * number, 128).Select(key => $"{key % keys:d9}")));
 
-    /// <summary>Every fourth lease expires by itself.</summary>
     private async Task GrantAsync()
     {
+        Expires = id => id % 4 == 1;
         await UntilRefusedAsync(ManyCallers, async (calls, number) =>
-            await calls.Leases.LeaseGrantAsync(new() { ID = 1 + number, TTL = number % 4 == 0 ? 20 : LongTtl }));
+            await calls.Leases.LeaseGrantAsync(new() { ID = 1 + number, TTL = Expires(1 + number) ? 20 : LongTtl }));
         Leases = _calls;
     }
 

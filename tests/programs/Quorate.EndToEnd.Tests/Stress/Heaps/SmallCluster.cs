@@ -63,7 +63,8 @@ internal sealed class SmallCluster(long memory) : IAsyncDisposable
 
     public async Task UntilAsync(Host host, Func<Connection, Task<bool>> holds)
     {
-        for (var waited = Stopwatch.StartNew(); ; await Task.Delay(100))
+        // The pauses grow, because each attempt takes processor time from the work that it waits for.
+        for (var waited = Stopwatch.StartNew(); ; await Task.Delay((int)Math.Clamp(waited.ElapsedMilliseconds / 8, 100, 3000)))
         {
             AssertRunning();
             try
