@@ -115,7 +115,7 @@ public sealed partial class AuthStore
         catch (EtcdException error) when (error.Kind == EtcdErrorKind.PermissionDenied && View is var view
             && view.Users.ContainsKey(caller!.Username))
         {
-            List<KeyRange> parts = [.. view.PermissionsOf(caller.Username).ReadableParts(range)];
+            List<KeyRange> parts = [.. view.PermissionsOf(caller.Username).Merged.ReadableParts(range)];
             return parts.Count > 0 ? parts : throw EtcdErrors.PermissionDenied;
         }
     }
@@ -311,7 +311,7 @@ public sealed partial class AuthStore
         }
 
         var range = new KeyRange(key.ToByteArray(), rangeEnd.ToByteArray());
-        RangePermissions permissions = view.PermissionsOf(caller.Username);
+        UserPermissions permissions = view.PermissionsOf(caller.Username);
         if (!(writes ? permissions.MayWrite(range, OrdersByEnd()) : permissions.MayRead(range, OrdersByEnd())))
         {
             throw EtcdErrors.PermissionDenied;

@@ -15,6 +15,9 @@ namespace Quorate.Auth;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial class AuthStore
 {
+    /// <summary>The beginning of the names of roles that only store a setting, such as the limit of a tenant.</summary>
+    internal const string SettingPrefix = "quorate-";
+
     private static readonly byte[] s_enabledKey = [.. "authEnabled"u8];
     private static readonly byte[] s_revisionKey = [.. "authRevision"u8];
 
@@ -23,6 +26,7 @@ public sealed partial class AuthStore
     private readonly PasswordVerifier _verifier;
     private Backend _backend;
     private AuthView _view;
+    private volatile string[] _settingRoles;
 
     public AuthStore(Backend backend, AuthOptions options, TimeProvider time)
     {
@@ -37,6 +41,7 @@ public sealed partial class AuthStore
             _ => throw new AuthException("auth: invalid auth options"),
         };
         _view = Load();
+        _settingRoles = SettingsAmong(_view.Roles.Keys);
         Bytes = AuthMemoryEstimate.Of(_view);
     }
 
@@ -60,6 +65,11 @@ public sealed partial class AuthStore
     /// </summary>
     internal long Bytes { get; private set; }
 
+    /// <summary>
+    /// The roles whose names begin with <see cref="SettingPrefix"/>. Settings are read too often to search all roles each time.
+    /// </summary>
+    internal IReadOnlyList<string> SettingRoles => _settingRoles;
+
     internal long TokenBytes => _tokens is SimpleTokens tokens ? (long)tokens.Count * SimpleTokens.TokenSize : 0;
 
     public bool IsEnabled => View.IsEnabled;
@@ -71,7 +81,9 @@ public sealed partial class AuthStore
     {
         _backend = backend;
         _tokens.ForgetAll();
-        Set(Load());
+        AuthView loaded = Load();
+        _settingRoles = SettingsAmong(loaded.Roles.Keys);
+        Set(loaded);
         Bytes = AuthMemoryEstimate.Of(_view);
     }
 
@@ -243,6 +255,7 @@ public sealed partial class AuthStore
             throw EtcdErrors.RoleExists;
         }
 
+        _settingRoles = SettingsAmong(_settingRoles.Append(request.Name));
         PutRole(view, new Role { Name = ForeignText.Encode(request.Name) });
         return new AuthRoleAddResponse();
     }
@@ -294,6 +307,7 @@ public sealed partial class AuthStore
             }
         }
 
+        _settingRoles = Array.FindAll(_settingRoles, name => name != request.Role);
         Change(view with { Users = users, Roles = Without(view.Roles, request.Role) });
         Bytes -= AuthMemoryEstimate.Of(role);
         return new AuthRoleDeleteResponse();
@@ -371,12 +385,15 @@ public sealed partial class AuthStore
         }
 
         return new AuthView(enabled, revision,
-            _backend.ReadAll(Buckets.AuthUsers)
+            _backend.Read(Buckets.AuthUsers)
                 .Select(pair => User.Parser.ParseFrom(ForeignText.Substitute(pair.Value, User.Descriptor)))
                 .ToDictionary(user => ForeignText.Decode(user.Name.Span)),
-            _backend.ReadAll(Buckets.AuthRoles).Select(pair => Role.Parser.ParseFrom(pair.Value))
+            _backend.Read(Buckets.AuthRoles).Select(pair => Role.Parser.ParseFrom(pair.Value))
                 .ToDictionary(role => ForeignText.Decode(role.Name.Span)));
     }
+
+    private static string[] SettingsAmong(IEnumerable<string> roles) =>
+        [.. roles.Where(name => name.StartsWith(SettingPrefix, StringComparison.Ordinal))];
 
     private void PutUser(AuthView view, User user)
     {

@@ -5,8 +5,7 @@ using Quorate.Protocol.Authentication;
 namespace Quorate.Auth;
 
 /// <summary>
-/// An immutable snapshot of all users and roles, and of whether auth is enabled. Only its cache of each user's permissions
-/// changes.
+/// An immutable snapshot of all users and roles, and of whether auth is enabled. Only its caches of permissions change.
 /// </summary>
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed partial record AuthView(
@@ -14,7 +13,8 @@ public sealed partial record AuthView(
 {
     internal const string Root = "root";
 
-    private readonly ConcurrentDictionary<string, RangePermissions> _permissions = new();
+    private readonly ConcurrentDictionary<string, UserPermissions> _permissions = new();
+    private readonly ConcurrentDictionary<string, RangePermissions> _ranges = new();
 
     /// <summary>
     /// The auth revision at which auth was last disabled, which revokes all tokens. It is not stored, so it is 0 if auth has not
@@ -24,9 +24,9 @@ public sealed partial record AuthView(
 
     public bool HasRootRole(string user) => Users.TryGetValue(user, out User? found) && found.Roles.Contains(Root);
 
-    internal RangePermissions PermissionsOf(string user) => _permissions.GetOrAdd(user, name =>
-        new RangePermissions(Users.TryGetValue(name, out User? found)
-            ? found.Roles.Where(Roles.ContainsKey).Select(role => Roles[role])
+    internal UserPermissions PermissionsOf(string user) => _permissions.GetOrAdd(user, name =>
+        new UserPermissions(Users.TryGetValue(name, out User? found)
+            ? [.. found.Roles.Where(Roles.ContainsKey).Select(role => _ranges.GetOrAdd(role, _ => new([Roles[role]])))]
             : []));
 
     internal AuthInfo Identify(string user) => new(user, Revision) { Basis = this };

@@ -4,31 +4,37 @@ using Quorate.Protocol.Authentication;
 namespace Quorate.Auth;
 
 /// <summary>
-/// The keys that a user may read and write: the ranges of all the user's roles, with overlapping and adjacent ones merged
-/// (spec 03 §6.6).
+/// The keys that some roles allow to be read and written, with overlapping and adjacent ranges merged (spec 03 §6.6).
 /// </summary>
 internal sealed class RangePermissions
 {
     private readonly List<(byte[] Start, byte[]? Below)> _read;
     private readonly List<(byte[] Start, byte[]? Below)> _write;
-    private readonly EmptyRangeAccessRule _emptyRead;
-    private readonly EmptyRangeAccessRule _emptyWrite;
 
     public RangePermissions(IEnumerable<Role> roles)
     {
-        Permission[] all = [.. roles.SelectMany(role => role.KeyPermission)];
-        (byte[], byte[]?)[] read = RangesOf(all, Permission.Types.Type.Read), write = RangesOf(all, Permission.Types.Type.Write);
-        (_read, _emptyRead) = (Join(read), new EmptyRangeAccessRule(read));
-        (_write, _emptyWrite) = (Join(write), new EmptyRangeAccessRule(write));
+        Roles = [.. roles];
+        _read = Join(RangesOf(Permission.Types.Type.Read));
+        _write = Roles.All(role => role.KeyPermission.All(each => each.PermType == Permission.Types.Type.Readwrite))
+            ? _read : Join(RangesOf(Permission.Types.Type.Write));
     }
+
+    public IReadOnlyList<Role> Roles { get; }
+
+    // These two are large and rarely needed, so they are built on first use.
+    private EmptyRangeAccessRule EmptyRead => field ??= new(RangesOf(Permission.Types.Type.Read));
+
+    private EmptyRangeAccessRule EmptyWrite => field ??= new(RangesOf(Permission.Types.Type.Write));
 
     /// <param name="ordersByEnd">
     /// True to decide on a range that cannot contain any key as etcd 3.7 does; false to decide as earlier versions do.
     /// </param>
-    public bool MayRead(KeyRange range, bool ordersByEnd = true) => Covers(_read, _emptyRead, range, ordersByEnd);
+    public bool MayRead(KeyRange range, bool ordersByEnd = true) =>
+        range.Contains(range.Start) ? Covers(_read, range) : EmptyRead.Allows(range.Start, range.End, ordersByEnd);
 
     /// <inheritdoc cref="MayRead"/>
-    public bool MayWrite(KeyRange range, bool ordersByEnd = true) => Covers(_write, _emptyWrite, range, ordersByEnd);
+    public bool MayWrite(KeyRange range, bool ordersByEnd = true) =>
+        range.Contains(range.Start) ? Covers(_write, range) : EmptyWrite.Allows(range.Start, range.End, ordersByEnd);
 
     /// <summary>Returns the readable parts of a range that is not a single key, in order.</summary>
     public IEnumerable<KeyRange> ReadableParts(KeyRange range)
@@ -58,23 +64,17 @@ internal sealed class RangePermissions
     /// Returns the ranges of the permissions that allow one type of access, including the read-write ones. A permission of an
     /// unknown type is stored, but grants nothing.
     /// </summary>
-    private static (byte[], byte[]?)[] RangesOf(Permission[] all, Permission.Types.Type type) =>
-        [.. all.Where(each => each.PermType == type || each.PermType == Permission.Types.Type.Readwrite).Select(RangeOf)];
+    private IEnumerable<(byte[], byte[]?)> RangesOf(Permission.Types.Type type) => Roles.SelectMany(role => role.KeyPermission)
+        .Where(each => each.PermType == type || each.PermType == Permission.Types.Type.Readwrite).Select(RangeOf);
 
-    private static bool Covers(List<(byte[] Start, byte[]? Below)> ranges, EmptyRangeAccessRule empty, KeyRange wanted,
-        bool ordersByEnd)
+    /// <summary>Whether one of the ranges contains a range that is not empty.</summary>
+    private static bool Covers(List<(byte[] Start, byte[]? Below)> ranges, KeyRange wanted)
     {
-        byte[]? below = wanted.IsSingleKey ? After(wanted.Start) : wanted.Below;
-        if (below is not null && below.AsSpan().SequenceCompareTo(wanted.Start) <= 0)
-        {
-            return empty.Allows(wanted.Start, below, ordersByEnd);
-        }
-
         foreach ((byte[] start, byte[]? end) in ranges)
         {
             bool begins = start.AsSpan().SequenceCompareTo(wanted.Start) <= 0
                 && (end is null || wanted.Start.AsSpan().SequenceCompareTo(end) < 0);
-            if (begins && (end is null || (below is not null && below.AsSpan().SequenceCompareTo(end) <= 0)))
+            if (begins && (end is null || wanted.IsSingleKey || wanted.Below?.AsSpan().SequenceCompareTo(end) <= 0))
             {
                 return true;
             }

@@ -17,6 +17,15 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// <summary>Clients may always hold this many bytes, so that a full member can still be reached and emptied.</summary>
     public const long LeastClientBytes = 8 * MiB;
 
+    /// <summary>The bytes of rows that one log entry can write even when the data is at its limit.</summary>
+    private const long UsualWrite = 2 * MiB;
+
+    /// <summary>
+    /// How often the rows of a large entry can be in memory if such entries follow each other: twice in the batch that is being
+    /// committed, once in the next batch, and once as encoded pages.
+    /// </summary>
+    private const int WriteCopies = 4;
+
     private const long MiB = 1 << 20;
 
     /// <summary>The bytes of heap that an idle member holds, including the garbage collector's own tables.</summary>
@@ -103,6 +112,9 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// <summary>The share of <see cref="ClusterLimit"/> that the data takes.</summary>
     public double Fullness => (double)DataBytes / ClusterLimit;
 
+    /// <summary>The most bytes of rows for which every voter has room while it applies one log entry.</summary>
+    public long LargestWrite => UsualWrite + (Math.Max(0, ClusterLimit - DataBytes) / WriteCopies);
+
     /// <summary>
     /// The bytes outside the heap that may be used to sort rows while a key index is built. This is less than a tenth of a
     /// container's memory.
@@ -130,6 +142,9 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// quarter. These three quarters are one and a half times the given bytes.
     /// </summary>
     public static long RestOfWatchers(long bytes) => bytes / 2 * 3;
+
+    /// <summary>Returns the bytes that must be free below the data's limit for one entry to write rows of this size.</summary>
+    public static long RoomToWrite(long bytes) => WriteCopies * Math.Max(0, bytes - UsualWrite);
 
     /// <param name="size">Returns the part's bytes. Any thread calls it, also under locks, so it must only read fields.</param>
     public void Register(HeapConsumer part, Func<long> size) => _sizes[(int)part] = size;
@@ -163,7 +178,10 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
         // This limit covers connections and their streams. It is below ClientLimit, so new connections have to wait before any
         // existing one is closed, unless watchers fill the difference. The second term leaves a third of the heap for calls.
         HeapConsumer.Connections => Math.Min(ClientLimit / 9 * 8, (Heap - BaseBytes) / 3 * 2),
-        HeapConsumer.Calls => RoomFor(part) / 3 * 2,
+
+        // Half of the bytes of users and roles are a reserve for installing a snapshot. Calls borrow enough of it to list all
+        // names, of which each byte counts six times. Neither a backup nor an operator who must delete some could work otherwise.
+        HeapConsumer.Calls => (RoomFor(part) / 3 * 2) + (SizeOf(HeapConsumer.Users) / 6),
         HeapConsumer.Batches => Math.Max(4 * MiB, RoomFor(part) / 2),
         HeapConsumer.Log => Between(4 * MiB, RoomFor(part) / 3 * 2, Math.Max(BufferHeap / 3, 64 * MiB)),
         HeapConsumer.OldStates or HeapConsumer.Events => Between(2 * MiB, RoomFor(part) / 2, BufferHeap / HistoryDivisor),

@@ -71,6 +71,17 @@ public sealed class HeapPlanTests
         Assert.True(accounts.Create().CountCalls().TryAdd(2 * MiB, accounts.Budget.CallHeadroom));
     }
 
+    [Fact]
+    public void The_names_of_users_who_fill_the_memory_can_still_be_listed()
+    {
+        var plan = new HeapPlan(() => 768 * MiB);
+        var accounts = new Accounts(FairScheduler.Shared, MemoryBudget.Within(plan, maxRequest: 2 * MiB));
+
+        Hold(plan, HeapConsumer.Users, plan.DataLimit);
+
+        Assert.True(accounts.Create().CountCalls().TryAdd(100 * MiB));
+    }
+
     private static long Hold(HeapPlan plan, HeapConsumer part, long bytes)
     {
         plan.Register(part, () => bytes);

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Fairness;
 using Quorate.Mvcc;
 using Quorate.Protocol;
 
@@ -18,12 +19,13 @@ internal static class IgnoreValuePutLimit
         TxnSum.Of(txn, static operation => operation.RequestPut is { IgnoreValue: true } ? 1 : 0) > 1;
 
     /// <exception cref="EtcdException">The values are too large.</exception>
-    public static void Check(TxnRequest txn, Keyspace keyspace)
+    public static void Check(TxnRequest txn, Keyspace keyspace, HeapPlan heap)
     {
-        if (AppliesTo(txn) && TxnSum.Of(txn, KeptBytes) > MaxMebibytes << 20)
+        long mebibytes = Math.Min(MaxMebibytes, heap.LargestWrite >> 20);
+        if (AppliesTo(txn) && TxnSum.Of(txn, KeptBytes) > mebibytes << 20)
         {
             throw new EtcdException(StatusCode.ResourceExhausted,
-                $"etcdserver: the puts of the transaction keep more than {MaxMebibytes} MiB of values");
+                $"etcdserver: the puts of the transaction keep more than {mebibytes} MiB of values");
         }
 
         long KeptBytes(RequestOp operation) =>

@@ -11,16 +11,12 @@ namespace Quorate.Replication.Applying;
 /// That must happen before they enter the log: all members would otherwise run out of memory together while they apply them, and
 /// again at every start. It is thread-safe.
 /// </summary>
-/// <remarks>
-/// A member whose memory is full may still lack the memory to list many megabytes of user or role names. A backup then waits for
-/// room.
-/// </remarks>
 internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore auth)
 {
     /// <summary>The beginning of the names of the roles that store the limits of tenants.</summary>
-    public const string LimitMarker = "quorate-limit:";
+    public const string LimitMarker = AuthStore.SettingPrefix + "limit:";
 
-    public const string Remedy = "Delete keys or leases and compact, or give the members more memory";
+    public const string Remedy = "Delete keys, leases or users and compact, or give the members more memory";
 
     public const string Advice = $"Keys, revisions, leases and users fill the memory of a member. {Remedy}";
 
@@ -30,6 +26,11 @@ internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore au
     /// </summary>
     private const long RoomForLimits = 2 << 20;
 
+    /// <summary>
+    /// The length of a bcrypt hash in base64. Changing a password takes no memory, unless the client supplies a longer hash.
+    /// </summary>
+    private const int HashLength = 80;
+
     public bool Refuses(InternalRaftRequest request) =>
         (alarms.HasNoMemory || heap.Fullness >= 1) && AddsData(request) && !IsLimitThatFits(request.AuthRoleAdd?.Name ?? "");
 
@@ -37,6 +38,7 @@ internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore au
         role.StartsWith(LimitMarker, StringComparison.Ordinal) || ReplacementPause.EndOf(role) is not null;
 
     private static bool AddsData(InternalRaftRequest request) => Quota.CostOf(request) > 0
+        || request.AuthUserChangePassword?.HashedPassword.Length > HashLength
         || request is not { AuthUserAdd: null, AuthUserGrantRole: null, AuthRoleAdd: null, AuthRoleGrantPermission: null };
 
     /// <summary>

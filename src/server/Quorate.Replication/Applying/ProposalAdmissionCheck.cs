@@ -163,7 +163,7 @@ internal sealed class ProposalAdmissionCheck(MemberContext local, ReplicatedStat
             if (hasLimits)
             {
                 TxnKeyScanLimit.Check(request.Txn!, stores.Keyspace);
-                IgnoreValuePutLimit.Check(request.Txn!, stores.Keyspace);
+                IgnoreValuePutLimit.Check(request.Txn!, stores.Keyspace, local.Options.Heap);
             }
 
             if (request.Txn is { } txn)
@@ -237,7 +237,7 @@ internal sealed class ProposalAdmissionCheck(MemberContext local, ReplicatedStat
         AuthView view = stores.Auth.View;
         if (view.IsEnabled && Cluster.IsAtLeast(6) && !string.IsNullOrEmpty(user) && !view.HasRootRole(user)
             && AnyRange(txn, (key, end) => IsEmpty(key, end)
-                && !view.PermissionsOf(user).IsJudgedAlike(new KeyRange(key.ToByteArray(), end.ToByteArray()))))
+                && !view.PermissionsOf(user).Merged.IsJudgedAlike(new KeyRange(key.ToByteArray(), end.ToByteArray()))))
         {
             throw EtcdErrors.PermissionDenied;
         }

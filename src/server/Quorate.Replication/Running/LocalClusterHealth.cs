@@ -61,7 +61,7 @@ internal static class LocalClusterHealth
         CanBeSpare = local.Options is { CanBeSpare: true, IsEmbedded: false },
         KnowsHandovers = true,
         DatabaseBytes = stores.Backend.QuotaSize,
-        PauseMs = (long)ReplacementPause.Remaining(stores.Auth.View.Roles.Keys, local.Options.Time.GetUtcNow()).TotalMilliseconds,
+        PauseMs = (long)ReplacementPause.Remaining(stores.Auth.SettingRoles, local.Options.Time.GetUtcNow()).TotalMilliseconds,
         Spares = { local.Spares.All },
         Changes = { local.Changes.Recent },
         IsCommitStalled = stalls.Any(stall => stall.Task == Stall.Commit),

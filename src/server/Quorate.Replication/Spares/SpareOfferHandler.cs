@@ -29,7 +29,7 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer 
     private int _isBusy;
 
     private bool IsPaused =>
-        ReplacementPause.Remaining(stores.Auth.View.Roles.Keys, local.Options.Time.GetUtcNow()) > TimeSpan.Zero;
+        ReplacementPause.Remaining(stores.Auth.SettingRoles, local.Options.Time.GetUtcNow()) > TimeSpan.Zero;
 
     /// <summary>
     /// How many voters this member has begun to replace, as the leader, only to even out the zones. A day without a move resets

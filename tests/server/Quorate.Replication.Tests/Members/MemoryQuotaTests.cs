@@ -70,6 +70,56 @@ public sealed class MemoryQuotaTests
     }
 
     [Fact]
+    public void A_password_can_be_changed_during_the_refusal_but_not_to_an_oversized_hash()
+    {
+        Apply(new() { AuthUserAdd = new() { Name = "user", HashedPassword = "AAAA" } });
+        Fill();
+
+        Change(Convert.ToBase64String(new byte[60]));
+
+        Assert.Equal(EtcdErrorKind.NoSpace, Assert.Throws<EtcdException>(() => Change(new string('A', 4000))).Kind);
+
+        void Change(string hash) => Apply(new() { AuthUserChangePassword = new() { Name = "user", HashedPassword = hash } });
+    }
+
+    [Fact]
+    public void A_transaction_may_keep_only_as_many_values_as_the_smallest_voter_has_room_for()
+    {
+        var txn = new TxnRequest();
+        foreach (string key in (string[])["a", "b", "c"])
+        {
+            _cluster.Put(_cluster.Leader, key, new string('v', 1_000_000));
+            txn.Success.Add(new RequestOp { RequestPut = new() { Key = ByteString.CopyFromUtf8(key), IgnoreValue = true } });
+        }
+
+        Assert.Contains("keep more than 2 MiB", Assert.Throws<EtcdException>(() => Apply(new() { Txn = txn })).Message);
+
+        _small = null;
+        _cluster.RunFor(TimeSpan.FromSeconds(10));
+        Apply(new() { Txn = txn });
+    }
+
+    [Fact]
+    public void A_role_stops_growing_while_there_is_still_room_to_write_it_again()
+    {
+        (_small, _usualHeap) = (null, 48 << 20);
+        Apply(new() { AuthRoleAdd = new() { Name = "role" } });
+        _cluster.RunFor(TimeSpan.FromSeconds(10));
+        int granted = 0;
+
+        EtcdException refusal = Assert.Throws<EtcdException>(() =>
+        {
+            for (; granted < 20; granted++)
+            {
+                var key = ByteString.CopyFromUtf8($"{granted}".PadRight(1_000_000));
+                Apply(new() { AuthRoleGrantPermission = new() { Name = "role", Perm = new() { Key = key } } });
+            }
+        });
+
+        Assert.Equal((EtcdErrorKind.NoSpace, 5), (refusal.Kind, granted));
+    }
+
+    [Fact]
     public void The_spares_can_be_paused_during_the_refusal()
     {
         Fill();

@@ -210,7 +210,7 @@ internal sealed class TenantLimits
         lock (_loadLock)
         {
             List<StoredLimit> roles = [];
-            foreach (string name in _member.Auth.View.Roles.Keys)
+            foreach (string name in _member.Auth.SettingRoles)
             {
                 if (StoredLimit.Parse(name) is { } role)
                 {
