@@ -121,6 +121,23 @@ public sealed class LargeDeletionTests : IDisposable
     }
 
     [Fact]
+    public void A_short_list_at_the_end_of_a_large_deletion_holds_only_its_own_events()
+    {
+        EventList large = new(), small = new();
+        SharedEventStorage? pages = null;
+        for (int number = 0; number < 20_030; number++)
+        {
+            var change = new WatchEvent(new Change(BitConverter.GetBytes(number), null, 0), number < 20_020 ? 2 : 3);
+            (number < 20_000 ? large : small).Append(change, large.Bytes + small.Bytes, ref pages);
+        }
+
+        small.RemoveRevision(3);
+
+        Assert.Equal(Enumerable.Range(20_000, 20), small.Select(each => BitConverter.ToInt32(each.Change.Key)));
+        Assert.Equal(20 * small[0].Size, small.Held.Bytes);
+    }
+
+    [Fact]
     public void Nothing_overtakes_a_revision_that_could_not_be_distributed()
     {
         var supervisor = new Supervisor(log: null, TimeProvider.System);

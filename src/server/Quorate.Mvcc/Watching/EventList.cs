@@ -6,16 +6,24 @@ namespace Quorate.Mvcc.Watching;
 /// <summary>Events in the order of their revisions, with their size. All watchers that want all of them share the list.</summary>
 /// <remarks>
 /// One small request can delete any number of keys, and all members apply it at the same time. An object for each event could
-/// then exhaust the memory of all of them. So a list stores only its first events directly. The others are in a
+/// then exhaust the memory of all of them. So a list stores only its first events itself. The others are in a
 /// <c>SharedEventStorage</c> (the "pages"), which the lists of all watched ranges share, and the list records only which runs of
-/// them belong to it.
+/// them belong to it. A deletion can also be divided among many short lists. These then store their own events compactly too,
+/// but not in the shared pages: a stalled watcher of a few keys would keep the whole deletion in memory, and delay the others.
 /// </remarks>
 internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
 {
     private const int MostOwn = 1024;
     private const int MostOwnBytes = 1 << 20;
 
-    private WatchEvent?[] _own = new WatchEvent[1];
+    /// <summary>So few events take less memory as objects than in a compact storage of their own.</summary>
+    private const int FewEvents = 4;
+
+    private WatchEvent?[] _objects = new WatchEvent[1];
+    private int _objectCount;
+
+    /// <summary>The list's own events that follow those in <see cref="_objects"/>; null if there are none.</summary>
+    private SharedEventStorage? _compact;
     private int _ownCount;
     private SharedEventStorage? _pages;
 
@@ -44,17 +52,15 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
         get
         {
             ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual((uint)index, (uint)Count, nameof(index));
-            return index < _ownCount ? _own[index]! : _pages![IndexInPages(index)];
+            return index < _objectCount ? _objects[index]!
+                : index < _ownCount ? _compact![index - _objectCount] : _pages![IndexInPages(index)];
         }
     }
 
     /// <summary>
     /// Appends an event. The first events are stored in the list itself, and later ones in <paramref name="pages"/>.
     /// </summary>
-    /// <param name="bytesOfAllLists">
-    /// The size of the events so far in all lists that share <paramref name="pages"/>. The allowance for deletions is common to
-    /// these lists, because one deletion can be divided among any number of watched ranges.
-    /// </param>
+    /// <param name="bytesOfAllLists">The size of the events so far in all lists that share <paramref name="pages"/>.</param>
     /// <param name="pages">
     /// The store that all lists of one revision, or of one read of the history, share. The caller passes the same variable for
     /// each list. It is null until the first list needs it.
@@ -62,15 +68,22 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
     /// <param name="keys">The index in which deleted keys can be found, as for <see cref="SharedEventStorage.Add"/>.</param>
     public void Append(WatchEvent change, long bytesOfAllLists, ref SharedEventStorage? pages, KeyIndexView? keys = null)
     {
-        if (Count == _ownCount && Count < MostOwn && (bytesOfAllLists < MostOwnBytes || !change.Change.IsDelete))
+        bool isDelete = change.Change.IsDelete;
+        if (Count > _ownCount || Count >= MostOwn || (isDelete && Bytes >= MostOwnBytes))
         {
-            AppendOwn(change);
-            return;
+            pages ??= new SharedEventStorage();
+            pages.Bytes += _pages is null ? Bytes : 0;
+            AppendPaged(change, pages, pages.Add(change, keys));
         }
-
-        pages ??= new SharedEventStorage();
-        pages.Bytes += _pages is null ? Bytes : 0;
-        AppendPaged(change, pages, pages.Add(change, keys));
+        else if (_compact is not null || (isDelete && bytesOfAllLists >= MostOwnBytes && Count >= FewEvents))
+        {
+            (_compact ??= new SharedEventStorage()).Add(change, keys);
+            (Count, Bytes) = (++_ownCount, Bytes + change.Size);
+        }
+        else
+        {
+            AppendObject(change);
+        }
     }
 
     /// <summary>Returns the events that a watcher wants and has not received yet; null if there are none.</summary>
@@ -99,7 +112,7 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
             selected ??= new EventList();
             if (index < _ownCount)
             {
-                selected.AppendOwn(change);
+                selected.AppendObject(change);
             }
             else
             {
@@ -107,7 +120,7 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
             }
         }
 
-        selected?.UncountedBytes = 8L * (selected._own.Length + (selected._runs?.Capacity ?? 0));
+        selected?.UncountedBytes = 8L * (selected._objects.Length + (selected._runs?.Capacity ?? 0));
         return selected?.Count == Count ? this : selected;
     }
 
@@ -119,7 +132,9 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
             (Count, Bytes) = (Count - 1, Bytes - last.Size);
         }
 
-        _own.AsSpan(_ownCount = Math.Min(Count, _ownCount)).Clear();
+        _ownCount = Math.Min(Count, _ownCount);
+        _objects.AsSpan(_objectCount = Math.Min(Count, _objectCount)).Clear();
+        _compact?.RemoveRevision(revision);
         _runs?.RemoveAll(run => run.Index >= Count);
     }
 
@@ -133,11 +148,11 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    private void AppendOwn(WatchEvent change)
+    private void AppendObject(WatchEvent change)
     {
-        Array.Resize(ref _own, Count == _own.Length ? 2 * Count : _own.Length);
-        _own[_ownCount++] = change;
-        (Count, Bytes) = (Count + 1, Bytes + change.Size);
+        Array.Resize(ref _objects, Count == _objects.Length ? 2 * Count : _objects.Length);
+        _objects[_objectCount++] = change;
+        (Count, Bytes) = (++_ownCount, Bytes + change.Size);
     }
 
     private void AppendPaged(WatchEvent change, SharedEventStorage pages, int inPages)
