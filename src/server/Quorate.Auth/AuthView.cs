@@ -15,6 +15,7 @@ public sealed partial record AuthView(
 
     private readonly ConcurrentDictionary<string, UserPermissions> _permissions = new();
     private readonly ConcurrentDictionary<string, RangePermissions> _ranges = new();
+    private readonly ConcurrentDictionary<string, UserPermissions> _permissionsByRoles = new();
 
     /// <summary>
     /// The auth revision at which auth was last disabled, which revokes all tokens. It is not stored, so it is 0 if auth has not
@@ -25,9 +26,7 @@ public sealed partial record AuthView(
     public bool HasRootRole(string user) => Users.TryGetValue(user, out User? found) && found.Roles.Contains(Root);
 
     internal UserPermissions PermissionsOf(string user) => _permissions.GetOrAdd(user, name =>
-        new UserPermissions(Users.TryGetValue(name, out User? found)
-            ? [.. found.Roles.Where(Roles.ContainsKey).Select(role => _ranges.GetOrAdd(role, _ => new([Roles[role]])))]
-            : []));
+        PermissionsOf(Users.TryGetValue(name, out User? found) ? [.. found.Roles.Where(Roles.ContainsKey)] : []));
 
     internal AuthInfo Identify(string user) => new(user, Revision) { Basis = this };
 
@@ -50,6 +49,14 @@ public sealed partial record AuthView(
         && Roles.TryGetValue(role, out Role? found) && found.KeyPermission.Contains(granted)
         && found.KeyPermission.Any(other => other.Key == granted.Key && other.RangeEnd == granted.RangeEnd
             && other.PermType != granted.PermType && Enum.IsDefined(other.PermType));
+
+    /// <summary>
+    /// Returns one object for all users with these roles. A name can contain any separator, so the key of the cache gives the
+    /// length of each name: different lists of roles must never have the same key.
+    /// </summary>
+    private UserPermissions PermissionsOf(string[] roles) =>
+        _permissionsByRoles.GetOrAdd(string.Concat(roles.Select(role => $"{role.Length}:{role}")),
+            _ => new([.. roles.Select(role => _ranges.GetOrAdd(role, name => new([Roles[name]])))]));
 
     private bool KeepsPermissions(AuthView basis, string role) => !basis.Roles.TryGetValue(role, out Role? before)
         || (Roles.TryGetValue(role, out Role? now)

@@ -26,15 +26,38 @@ internal sealed class RangePermissions
 
     private EmptyRangeAccessRule EmptyWrite => field ??= new(RangesOf(Permission.Types.Type.Write));
 
+    /// <summary>Whether the permissions together allow every key of a range, which must not be empty.</summary>
+    public static bool Cover(ReadOnlySpan<RangePermissions> all, KeyRange wanted, bool writes)
+    {
+        // The keys before "next" are allowed. The search ends when all in turn have failed to allow that one.
+        byte[] next = wanted.Start;
+        for (int index = 0, misses = 0; misses < all.Length; index = (index + 1) % all.Length, misses++)
+        {
+            if (all[index].Allows(next, writes, out byte[]? end))
+            {
+                if (end is null || wanted.IsSingleKey || wanted.Below?.AsSpan().SequenceCompareTo(end) <= 0)
+                {
+                    return true;
+                }
+
+                (next, misses) = (end, -1);
+            }
+        }
+
+        return false;
+    }
+
     /// <param name="ordersByEnd">
     /// True to decide on a range that cannot contain any key as etcd 3.7 does; false to decide as earlier versions do.
     /// </param>
     public bool MayRead(KeyRange range, bool ordersByEnd = true) =>
-        range.Contains(range.Start) ? Covers(_read, range) : EmptyRead.Allows(range.Start, range.End, ordersByEnd);
+        range.Contains(range.Start) ? Cover([this], range, writes: false)
+            : EmptyRead.Allows(range.Start, range.End, ordersByEnd);
 
     /// <inheritdoc cref="MayRead"/>
     public bool MayWrite(KeyRange range, bool ordersByEnd = true) =>
-        range.Contains(range.Start) ? Covers(_write, range) : EmptyWrite.Allows(range.Start, range.End, ordersByEnd);
+        range.Contains(range.Start) ? Cover([this], range, writes: true)
+            : EmptyWrite.Allows(range.Start, range.End, ordersByEnd);
 
     /// <summary>Returns the readable parts of a range that is not a single key, in order.</summary>
     public IEnumerable<KeyRange> ReadableParts(KeyRange range)
@@ -67,20 +90,19 @@ internal sealed class RangePermissions
     private IEnumerable<(byte[], byte[]?)> RangesOf(Permission.Types.Type type) => Roles.SelectMany(role => role.KeyPermission)
         .Where(each => each.PermType == type || each.PermType == Permission.Types.Type.Readwrite).Select(RangeOf);
 
-    /// <summary>Whether one of the ranges contains a range that is not empty.</summary>
-    private static bool Covers(List<(byte[] Start, byte[]? Below)> ranges, KeyRange wanted)
+    /// <summary>Whether a key is allowed. If so, so are all keys from there to <paramref name="below"/> (null for all).</summary>
+    private bool Allows(byte[] key, bool writes, out byte[]? below)
     {
-        foreach ((byte[] start, byte[]? end) in ranges)
+        List<(byte[] Start, byte[]? Below)> ranges = writes ? _write : _read;
+        int low = 0, high = ranges.Count;
+        while (low < high)
         {
-            bool begins = start.AsSpan().SequenceCompareTo(wanted.Start) <= 0
-                && (end is null || wanted.Start.AsSpan().SequenceCompareTo(end) < 0);
-            if (begins && (end is null || wanted.IsSingleKey || wanted.Below?.AsSpan().SequenceCompareTo(end) <= 0))
-            {
-                return true;
-            }
+            int middle = (low + high) >>> 1;
+            (low, high) = ranges[middle].Start.AsSpan().SequenceCompareTo(key) <= 0 ? (middle + 1, high) : (low, middle);
         }
 
-        return false;
+        below = low > 0 ? ranges[low - 1].Below : key;
+        return below is null || key.AsSpan().SequenceCompareTo(below) < 0;
     }
 
     private static List<(byte[] Start, byte[]? Below)> Join(IEnumerable<(byte[] Start, byte[]? Below)> ranges)

@@ -89,8 +89,8 @@ public sealed class RangePermissionsTests
         Assert.Equal(before37, permissions.MayWrite(Range("c", "a"), ordersByEnd: false));
     }
 
-    private static RangePermissions Of(params Permission[] permissions) =>
-        new(permissions.Select(permission => new Role { KeyPermission = { permission } }));
+    private static UserPermissions Of(params Permission[] permissions) =>
+        new([.. permissions.Select(permission => new RangePermissions([new Role { KeyPermission = { permission } }]))]);
 
     private static Permission Grant(Permission.Types.Type type, string key, string end = "") =>
         new() { PermType = type, Key = ByteString.CopyFromUtf8(key), RangeEnd = ByteString.CopyFromUtf8(end) };
