@@ -151,7 +151,8 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
                 new AppliedEntryTrimmer(backend.ConsistentIndex, Math.Min(options.SnapshotBytes, options.MaxEntryBytes));
 
             // Open the log first: that makes its last records durable, and the database must not be ahead of the log.
-            (wal, WalContents contents) = WriteAheadLog.OpenWith(_files, options.LogDirectory, start, trimmer.Trim, options.UnsafeNoSync);
+            (wal, WalContents contents) =
+                WriteAheadLog.OpenWith(_files, options.LogDirectory, start, trimmer.Trim, options.UnsafeNoSync);
             InstallReceivedDatabase(snapshots, backend, start.Index);
             return Restart(snapshots, backend, wal, start, contents, trimmer);
         }

@@ -27,7 +27,10 @@ internal sealed class DatabaseRepair(MemberOptions options, IPeerTransport trans
     public async Task<bool> HealAsync(SnapshotFiles snapshots, CancellationToken cancellation)
     {
         WalSnapshot start = WriteAheadLog.Snapshots(_files, options.LogDirectory).MaxBy(snapshot => snapshot.Index);
-        (WriteAheadLog wal, WalContents contents) = WriteAheadLog.Open(_files, options.LogDirectory, start, options.UnsafeNoSync);
+
+        // Only the changes of the membership are needed here. The restart afterwards reads the log again.
+        (WriteAheadLog wal, WalContents contents) = WriteAheadLog.OpenWith(_files, options.LogDirectory, start,
+            new AppliedEntryTrimmer(applied: ulong.MaxValue, keptBytes: 0).Trim, options.UnsafeNoSync);
         using (wal)
         {
             Metadata metadata = Metadata.Parser.ParseFrom(contents.Metadata);
