@@ -18,7 +18,7 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     public const long LeastClientBytes = 8 * MiB;
 
     /// <summary>The bytes of rows that one log entry can write even when the data is at its limit.</summary>
-    private const long UsualWrite = 2 * MiB;
+    private const long UsualWrite = MiB;
 
     /// <summary>
     /// How often the rows of a large entry can be in memory if such entries follow each other: twice in the batch that is being

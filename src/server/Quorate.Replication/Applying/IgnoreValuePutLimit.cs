@@ -25,7 +25,8 @@ internal static class IgnoreValuePutLimit
         if (AppliesTo(txn) && TxnSum.Of(txn, KeptBytes) > mebibytes << 20)
         {
             throw new EtcdException(StatusCode.ResourceExhausted,
-                $"etcdserver: the puts of the transaction keep more than {mebibytes} MiB of values");
+                $"etcdserver: the puts of the transaction keep more than {mebibytes} MiB of values"
+                + (mebibytes < MaxMebibytes ? ", for which the members lack memory" : ""));
         }
 
         long KeptBytes(RequestOp operation) =>

@@ -2,6 +2,7 @@ using Quorate.Auth;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
+using Quorate.Replication.Membership;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Applying;
@@ -31,15 +32,41 @@ internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore au
     /// </summary>
     private const int HashLength = 80;
 
-    public bool Refuses(InternalRaftRequest request) =>
-        (alarms.HasNoMemory || heap.Fullness >= 1) && AddsData(request) && !IsLimitThatFits(request.AuthRoleAdd?.Name ?? "");
+    /// <summary>The most bytes that <see cref="AuthMemoryEstimate"/> counts for each byte of a name or a permission.</summary>
+    private const int AccountBytesPerByte = 6;
+
+    /// <summary>The memory that the pending changes of users and roles may add.</summary>
+    private long _claimed;
+
+    public static bool AddsToAccounts(InternalRaftRequest request) =>
+        request is not { AuthUserAdd: null, AuthUserGrantRole: null, AuthRoleAdd: null, AuthRoleGrantPermission: null }
+        || request.AuthUserChangePassword?.HashedPassword.Length > HashLength;
+
+    public bool Refuses(InternalRaftRequest request) => (alarms.HasNoMemory || heap.Fullness >= 1) && AddsData(request);
+
+    /// <summary>
+    /// Counts a request that <see cref="AddsToAccounts"/> until the result is disposed. It throws if the requests that are
+    /// already pending could fill the memory. Keys and leases need no such claim, because the alarm stops those that are queued,
+    /// but etcd applies changes of users and roles regardless of alarms.
+    /// </summary>
+    public IDisposable Claim(InternalRaftRequest request)
+    {
+        long bytes = (long)AccountBytesPerByte * request.CalculateSize();
+        var claim = new PendingChange(this, bytes);
+        if (heap.DataBytes + Interlocked.Add(ref _claimed, bytes) - bytes >= heap.ClusterLimit && AddsData(request))
+        {
+            claim.Dispose();
+            throw EtcdErrors.NoSpace.With(Advice);
+        }
+
+        return claim;
+    }
 
     private static bool IsLimit(string role) =>
         role.StartsWith(LimitMarker, StringComparison.Ordinal) || ReplacementPause.EndOf(role) is not null;
 
-    private static bool AddsData(InternalRaftRequest request) => Quota.CostOf(request) > 0
-        || request.AuthUserChangePassword?.HashedPassword.Length > HashLength
-        || request is not { AuthUserAdd: null, AuthUserGrantRole: null, AuthRoleAdd: null, AuthRoleGrantPermission: null };
+    private bool AddsData(InternalRaftRequest request) =>
+        Quota.CostOf(request) > 0 || (AddsToAccounts(request) && !IsLimitThatFits(request.AuthRoleAdd?.Name ?? ""));
 
     /// <summary>
     /// Whether a new role only stores a tenant's limit or a pause of the spares, and fits into <see cref="RoomForLimits"/>. Such
@@ -48,4 +75,9 @@ internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore au
     /// </summary>
     private bool IsLimitThatFits(string role) => IsLimit(role) && auth.View.Roles.Where(each => IsLimit(each.Key))
         .Select(each => each.Value).Append(new() { Name = ForeignText.Encode(role) }).Sum(AuthMemoryEstimate.Of) <= RoomForLimits;
+
+    private sealed class PendingChange(MemoryQuota quota, long bytes) : IDisposable
+    {
+        public void Dispose() => Interlocked.Add(ref quota._claimed, -bytes);
+    }
 }

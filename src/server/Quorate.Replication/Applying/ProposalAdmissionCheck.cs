@@ -43,10 +43,16 @@ internal sealed class ProposalAdmissionCheck(MemberContext local, ReplicatedStat
     /// <summary>
     /// Reserves disk space for the tombstones that a request will write, until the result is disposed. Returns null if no
     /// reservation is needed. A deletion is refused unless its tombstones fit on the disks of a quorum: a member that cannot
-    /// store them is stuck at that entry, and never reaches the later compaction that would free space.
+    /// store them is stuck at that entry, and never reaches the later compaction that would free space. A request that adds to
+    /// users or roles reserves memory instead.
     /// </summary>
     public async ValueTask<IDisposable?> ClaimSpaceAsync(InternalRaftRequest request)
     {
+        if (MemoryQuota.AddsToAccounts(request))
+        {
+            return stores.MemoryQuota.Claim(request);
+        }
+
         if (!MayLackSpace(local.Options, stores.Alarms.All, request))
         {
             return null;
@@ -73,6 +79,7 @@ internal sealed class ProposalAdmissionCheck(MemberContext local, ReplicatedStat
     /// neither.
     /// </summary>
     public bool MustCheck(InternalRaftRequest request) => MayLackSpace(local.Options, stores.Alarms.All, request)
+        || MemoryQuota.AddsToAccounts(request)
         || (request.Txn is { } txn ? stores.Auth.IsEnabled || MustCheck(Cluster, txn)
             : stores.Auth.IsEnabled && HasOldMembers(Cluster));
 

@@ -92,7 +92,7 @@ public sealed class MemoryQuotaTests
             txn.Success.Add(new RequestOp { RequestPut = new() { Key = ByteString.CopyFromUtf8(key), IgnoreValue = true } });
         }
 
-        Assert.Contains("keep more than 2 MiB", Assert.Throws<EtcdException>(() => Apply(new() { Txn = txn })).Message);
+        Assert.Contains("keep more than 1 MiB", Assert.Throws<EtcdException>(() => Apply(new() { Txn = txn })).Message);
 
         _small = null;
         _cluster.RunFor(TimeSpan.FromSeconds(10));
@@ -116,7 +116,18 @@ public sealed class MemoryQuotaTests
             }
         });
 
-        Assert.Equal((EtcdErrorKind.NoSpace, 5), (refusal.Kind, granted));
+        Assert.Equal((EtcdErrorKind.NoSpace, 4), (refusal.Kind, granted));
+    }
+
+    [Fact]
+    public void Roles_that_are_added_at_once_do_not_all_count_on_the_same_free_memory()
+    {
+        Task[] added = [.. Enumerable.Range(0, 100).Select(number => _cluster.Leader.Running
+            .ProposeAsync(new() { AuthRoleAdd = new() { Name = KeyOf(number) } }, CancellationToken.None).AsTask())];
+
+        _cluster.Until(() => added.All(each => each.IsCompleted));
+
+        Assert.Equal(18, added.Count(each => each.IsCompletedSuccessfully));
     }
 
     [Fact]
