@@ -260,7 +260,7 @@ public class EtcdCache : IAsyncDisposable
         WatchOptions options = new() { StartRevision = Current.Revision + (isAlone ? 1 : 0) };
         using var reader = new WatchReader(Client, EtcdClient.ToRequest(_range, options), ending.Token)
         {
-            Group = isAlone ? StreamGroup.Isolated() : StreamGroup.Settled,
+            Group = isAlone ? StreamGroup.Isolated(isPermanent: true) : StreamGroup.Settled,
             Purpose = WatchPurpose.Cache,
             EndsAfterInterruption = true,
             Interrupted = Interrupt,

@@ -49,6 +49,22 @@ public sealed class CacheRecoveryTests : MemberTests
         Assert.Equal(3, (await cache.AtLeastAsync(await Etcd.PutAsync("c/3", ""))).Pairs.Count);
     }
 
+    [Fact]
+    public async Task After_an_oversized_revision_only_its_own_cache_keeps_a_separate_stream()
+    {
+        await using var client = new EtcdClient(Etcd.Options with { MaxReceiveBytes = 1500 });
+        EtcdCache[] caches =
+            await Task.WhenAll(Enumerable.Range(0, 4).Select(number => client.OpenCacheAsync(KeyRange.Prefix($"{number}/"))));
+        await Eventually.HoldsAsync(() => Server.WatcherCount == caches.Length);
+
+        await Etcd.CommitAsync(new EtcdTransaction()
+            .Then(Operation.Put("0/1", new byte[1000]), Operation.Put("0/2", new byte[1000])));
+        await Task.WhenAll(caches.Select(cache => cache.LatestAsync()));
+
+        await Eventually.HoldsAsync(() => (Server.WatcherCount, Server.WatchStreamCount) == (caches.Length, 2));
+        await Task.WhenAll(caches.Select(cache => cache.DisposeAsync().AsTask()));
+    }
+
     /// <summary>Returns a client whose user may have one watch.</summary>
     private async Task<EtcdClient> EnableAuthAsync()
     {

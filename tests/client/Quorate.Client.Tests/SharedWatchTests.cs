@@ -204,6 +204,36 @@ public sealed class SharedWatchTests : MemberTests
     }
 
     [Fact]
+    public async Task A_large_message_is_no_backlog_once_the_reader_has_reached_it()
+    {
+        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 300_000 });
+        await using EtcdWatch watch = await client.StartWatchAsync("k");
+        await using IAsyncEnumerator<WatchBatch> batches = watch.GetAsyncEnumerator();
+        await WriteAndReceiveAsync(client, "k", 0, 120_000);
+        Assert.True(await batches.MoveNextAsync());
+
+        await Etcd.CompactAsync(await WriteAndReceiveAsync(client, "k", 1, 2, 3));
+
+        foreach (int size in (int[])[120_000, 1, 2, 3])
+        {
+            Assert.Equal(size, await batches.MoveNextAsync() ? batches.Current.Events.Single().Pair.Value.Length : -1);
+        }
+    }
+
+    [Fact]
+    public async Task Unread_watches_stop_receiving_before_they_displace_large_messages_of_others()
+    {
+        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 300_000 });
+        EtcdWatch[] watches =
+            await Task.WhenAll(Enumerable.Range(0, 17).Select(number => client.StartWatchAsync(number < 2 ? "large" : "small")));
+        long large = await Etcd.PutAsync("large", new byte[120_000]);
+
+        await Etcd.CompactAsync(await WriteAndReceiveAsync(client, "small", new int[20]));
+
+        Assert.Equal((large, large), ((await watches[0].FirstAsync()).Revision, (await watches[1].FirstAsync()).Revision));
+    }
+
+    [Fact]
     public async Task A_revision_above_MaxReceiveBytes_arrives_in_fragments_and_is_one_batch()
     {
         await using var client = new EtcdClient(Counted with { MaxReceiveBytes = 3 << 20 });
@@ -240,6 +270,19 @@ public sealed class SharedWatchTests : MemberTests
         }
 
         Assert.Equal(["shop", "bank"], _streams);
+    }
+
+    /// <summary>Writes values of some sizes, and returns a later revision once the client's stream has carried them.</summary>
+    private async Task<long> WriteAndReceiveAsync(EtcdClient client, string key, params int[] sizes)
+    {
+        await using EtcdWatch later = await client.StartWatchAsync("later");
+        foreach (int size in sizes)
+        {
+            await Etcd.PutAsync(key, new byte[size]);
+        }
+
+        await Etcd.PutAsync("later", "");
+        return (await later.FirstAsync()).Revision;
     }
 
     private sealed class StreamCounter(ConcurrentQueue<string> streams) : DelegatingHandler

@@ -28,6 +28,8 @@ public sealed class TestMember : IAsyncDisposable
 
     public long WatcherCount => _member.Watches.WatcherCount;
 
+    public long WatchStreamCount => _member.Watches.StreamCount;
+
     public EtcdClient Connect() => new(new EtcdClientOptions { Endpoints = [Endpoint], CallTimeout = TimeSpan.FromSeconds(60) });
 
     public static async Task<TestMember> StartAsync()

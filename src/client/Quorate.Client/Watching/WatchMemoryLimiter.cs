@@ -21,9 +21,9 @@ internal sealed class WatchMemoryLimiter(int limit)
 
     /// <summary>
     /// The backlog beyond which a reader counts as slow; 4 MiB by default. It is small once backlogs take a third of the limit,
-    /// so that watches normally stop receiving long before anything has to be dropped.
+    /// or all unread responses two thirds, so that watches normally stop receiving before anything has to be dropped.
     /// </summary>
-    public long MaxBacklog => _backlog > Third ? SmallBuffer : Third / 16;
+    public long MaxBacklog => _backlog > Third || _unreadBytes > 2L * Third ? SmallBuffer : Third / 16;
 
     /// <summary>
     /// The most that one response counts. A revision cannot be split, so its reader needs that memory in any case. With just over
@@ -55,13 +55,12 @@ internal sealed class WatchMemoryLimiter(int limit)
         }
     }
 
-    public void Count(WatchSubscription watch, long bytes, bool isBacklog = false)
+    /// <summary>Changes the unread bytes of a watch, and its backlog, which is a part of them.</summary>
+    public void Count(WatchSubscription watch, long bytes, long backlogBytes = 0)
     {
         _unreadBytes += bytes;
         _ = (watch.UnreadBytes += bytes) > 0 ? _holders.Add(watch) : _holders.Remove(watch);
-
-        // The reader takes the oldest responses first, so the backlog shrinks only when nothing else is left.
-        long backlog = Math.Min(watch.Backlog + (isBacklog ? bytes : 0), watch.UnreadBytes);
+        long backlog = Math.Min(watch.Backlog + backlogBytes, watch.UnreadBytes);
         (_backlog, watch.Backlog) = (_backlog + backlog - watch.Backlog, backlog);
     }
 

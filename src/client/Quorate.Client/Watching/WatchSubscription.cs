@@ -29,7 +29,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     /// <summary>The average size of events from which a fragment holds so few of them that etcd builds it quickly.</summary>
     private const int LargeEventBytes = 1024;
 
-    private readonly LinkedList<(WatchResponse Response, long Size)> _unread = new();
+    private readonly LinkedList<(WatchResponse Response, long Size, int Message)> _unread = new();
     private CallOptions _options;
     private CancellationTokenRegistration _cancellation;
     private TaskCompletionSource? _arrival;
@@ -47,6 +47,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     /// <summary>The newest header that the current stream had carried when the last move began.</summary>
     private ResponseHeader? _beforeMove;
     private int _checksOfMove;
+    private int _messages;
     private bool _hasDroppedSmallEvents;
     private bool _hasEvents;
     private bool _hasEnded;
@@ -85,8 +86,8 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     public long UnreadBytes { get; set; }
 
     /// <summary>
-    /// The unread bytes of the messages that arrived while an earlier one was unread. A single large message, such as a replay,
-    /// does not show that the reader is slow.
+    /// The bytes that wait behind the oldest unread message of the member, which may consist of many batches. A single large
+    /// message, such as a replay, does not show that the reader is slow.
     /// </summary>
     public long Backlog { get; set; }
 
@@ -168,11 +169,16 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
             Task arrival;
             lock (streams.Lock)
             {
-                if (_unread.First?.Value is var (response, size))
+                if (_unread.First?.Value is var (response, size, _))
                 {
                     Current = response;
                     _unread.RemoveFirst();
                     streams.Memory.Count(this, -size);
+                    if (Backlog > 0 && Backlog == UnreadBytes)
+                    {
+                        streams.Memory.Count(this, 0, -SizeOfOldestMessage());
+                    }
+
                     if (!NeedsPause && !_hasEnded)
                     {
                         streams.Memory.Unpause(Stream!);
@@ -264,8 +270,8 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
         long size = IsWaiting || response.Created ? 0 : response.CalculateSize() + (Overhead * (1L + response.Events.Count));
         size = Math.Min(size, streams.Memory.MaxCharge);
         IsWaiting &= response.Created;
-        _unread.AddLast((response, size));
-        streams.Memory.Count(this, size, isBacklog);
+        _unread.AddLast((response, size, _messages));
+        streams.Memory.Count(this, size, isBacklog ? size : 0);
         _arrival?.TrySetResult();
     }
 
@@ -279,7 +285,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
         while (UnreadBytes > bytes)
         {
             Lose(_watch, nextGroup: CatchingUp);
-            (WatchResponse dropped, long size) = _unread.Last!.Value;
+            (WatchResponse dropped, long size, _) = _unread.Last!.Value;
             _hasDroppedSmallEvents |= size < (long)LargeEventBytes * dropped.Events.Count;
             (_reached, Group, NeedsFragments) = (null, CatchingUp, !_hasDroppedSmallEvents);
             streams.Memory.Count(this, -size);
@@ -290,8 +296,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     /// <summary>
     /// Moves a watch that has caught up to the stream of up-to-date watches, once its reader has taken everything. A watch in the
     /// group <c>CatchingUp</c> that has had no events stays there, unless the client moved it there earlier: it may then occupy a
-    /// stream of its own, which should be freed. An isolated cache stays, or its next oversized message would interrupt the
-    /// other caches again.
+    /// stream of its own, which should be freed.
     /// </summary>
     public void Settle()
     {
@@ -300,7 +305,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
         {
             Lose(_successor);
         }
-        else if (_successor is null && !IsSettled && UnreadBytes == 0 && purpose != WatchPurpose.Cache
+        else if (_successor is null && !IsSettled && UnreadBytes == 0 && !Group.IsPermanent
             && (_hasEvents || WasDisplaced || Group != CatchingUp))
         {
             BeginMove(streams.StreamFor(this, Settled, _options));
@@ -338,8 +343,12 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
         }
     }
 
+    private long SizeOfOldestMessage() =>
+        _unread.TakeWhile(each => each.Message == _unread.First!.Value.Message).Sum(each => each.Size);
+
     private void DeliverEvents(ServerSideWatch watch, WatchResponse response)
     {
+        _messages++;
         bool isBacklog = UnreadBytes > 0, isSlow = Backlog > streams.Memory.MaxBacklog;
         foreach (WatchResponse batch in watch.Batch(response, from: _next.AtMove))
         {
