@@ -94,6 +94,9 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// <summary>Begins to close connections until the rest fit. It does not block.</summary>
     public Action ShedClients { get; set; } = () => { };
 
+    /// <summary>Makes the <see cref="MemoryBudget"/> compute its limit again.</summary>
+    public Action ResizeBudget { get; set; } = () => { };
+
     /// <summary>Returns the bytes that OpenSSL holds for connections, outside the heap.</summary>
     public Func<long> NativeBytes { get; set; } = () => 0;
 
@@ -150,11 +153,12 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     public void Register(HeapConsumer part, Func<long> size) => _sizes[(int)part] = size;
 
     /// <summary>
-    /// Closes client connections if they no longer fit into the heap. It is called at each tick of the member, and between ticks
-    /// as the data grows.
+    /// Resizes the budget for calls, and closes client connections if they no longer fit into the heap. It is called at each tick
+    /// of the member, and between ticks as the data grows.
     /// </summary>
     public void FitClients()
     {
+        ResizeBudget();
         if (ClientRoom < 0)
         {
             ShedClients();

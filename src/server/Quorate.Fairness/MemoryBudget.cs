@@ -113,8 +113,14 @@ internal sealed class MemoryBudget
 
         // The budget's share of the heap falls as the data grows, but open streams keep their memory. So keep the limit above
         // what they hold, or no other call would find room.
-        var budget = new MemoryBudget(() => Math.Min(Math.Max(Share(), heap.LastingCalls + (4 * maxRequest)),
-            Math.Max(LimitFor(heap.BufferHeap), 16 * maxRequest)), TimeProvider.System)
+        long Planned() => Math.Min(Math.Max(Share(), heap.LastingCalls + (4 * maxRequest)),
+            Math.Max(LimitFor(heap.BufferHeap), 16 * maxRequest));
+
+        // Every call and event reads the limit several times, so it is computed only when the plan asks for that. It is then out
+        // of date by at most one tick or batch of changes. New streams, which stay, are checked against the current room.
+        long limit = Planned();
+        heap.ResizeBudget = () => Volatile.Write(ref limit, Planned());
+        var budget = new MemoryBudget(() => Volatile.Read(ref limit), TimeProvider.System)
         {
             _clientRoom = () => heap.ClientRoom,
         };

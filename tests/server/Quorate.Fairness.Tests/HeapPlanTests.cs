@@ -82,9 +82,22 @@ public sealed class HeapPlanTests
         Assert.True(accounts.Create().CountCalls().TryAdd(100 * MiB));
     }
 
+    [Fact]
+    public void The_budget_shrinks_as_the_data_grows()
+    {
+        var plan = new HeapPlan(() => 96 * MiB);
+        var budget = MemoryBudget.Within(plan, maxRequest: 2 * MiB);
+        long before = budget.Limit;
+
+        Hold(plan, HeapConsumer.Keys, plan.DataLimit);
+
+        Assert.Equal((32 * MiB, 8 * MiB), (before, budget.Limit));
+    }
+
     private static long Hold(HeapPlan plan, HeapConsumer part, long bytes)
     {
         plan.Register(part, () => bytes);
+        plan.FitClients();
         return bytes;
     }
 }
