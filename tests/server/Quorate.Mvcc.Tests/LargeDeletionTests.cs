@@ -59,9 +59,11 @@ public sealed class LargeDeletionTests : IDisposable
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void Watchers_that_divide_a_large_deletion_among_them_keep_no_objects_for_most_keys(bool isLate)
+    [InlineData(false, 0)]
+    [InlineData(false, 15)]
+    [InlineData(true, 0)]
+    [InlineData(true, 15)]
+    public void Watchers_that_divide_a_large_deletion_among_them_keep_no_objects_for_most_keys(bool isLate, int skipped)
     {
         string[] keys = [.. Enumerable.Range(0, Keys).Select(number => $"{number:D4}".PadRight(500))];
         long next = keys.Max(key => _store.Put(key, "").Header.Revision) + 1;
@@ -78,15 +80,18 @@ public sealed class LargeDeletionTests : IDisposable
         GC.Collect();
 
         Assert.InRange(sent.Count(each => each.IsAlive), 0, 2000);
-        Assert.Equal(keys, responses.SelectMany(each => each.Events).Select(each => each.ToMessage().Kv.Key.ToStringUtf8()));
+        Assert.Equal(keys.Where((_, number) => number % 100 >= skipped),
+            responses.SelectMany(each => each.Events).Select(each => each.ToMessage().Kv.Key.ToStringUtf8()));
         streams.ForEach(stream => stream.Dispose());
 
         void Watch()
         {
             foreach ((int number, WatchStream stream) in streams.Index())
             {
-                ByteString prefix = Bytes($"{number:D2}"), end = ByteString.CopyFrom(KeyRange.EndOfPrefix(prefix.Span));
-                stream.Create(new WatchCreateRequest { Key = prefix, RangeEnd = end, StartRevision = next });
+                ByteString prefix = Bytes($"{number:D2}");
+                (ByteString key, ByteString end) = skipped > 0 ? (Bytes($"{number:D2}{skipped}"), Bytes($"{number:D2}:"))
+                    : (prefix, ByteString.CopyFrom(KeyRange.EndOfPrefix(prefix.Span)));
+                stream.Create(new WatchCreateRequest { Key = key, RangeEnd = end, StartRevision = next });
             }
         }
     }

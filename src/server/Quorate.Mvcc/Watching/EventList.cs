@@ -24,6 +24,12 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
 
     /// <summary>The list's own events that follow those in <see cref="_objects"/>; null if there are none.</summary>
     private SharedEventStorage? _compact;
+
+    /// <summary>
+    /// If this list is a selection from another one: the indexes of its events in that list's <see cref="_compact"/>. Keeping the
+    /// events themselves would give each watcher a copy of every key.
+    /// </summary>
+    private List<short>? _selected;
     private int _ownCount;
     private SharedEventStorage? _pages;
 
@@ -52,8 +58,12 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
         get
         {
             ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual((uint)index, (uint)Count, nameof(index));
-            return index < _objectCount ? _objects[index]!
-                : index < _ownCount ? _compact![index - _objectCount] : _pages![IndexInPages(index)];
+            return index switch
+            {
+                _ when index < _objectCount => _objects[index]!,
+                _ when index < _ownCount => _compact![IndexInCompact(index)],
+                _ => _pages![IndexInPages(index)],
+            };
         }
     }
 
@@ -78,7 +88,7 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
         else if (_compact is not null || (isDelete && bytesOfAllLists >= MostOwnBytes && Count >= FewEvents))
         {
             (_compact ??= new SharedEventStorage()).Add(change, keys);
-            (Count, Bytes) = (++_ownCount, Bytes + change.Size);
+            CountOwn(change);
         }
         else
         {
@@ -110,9 +120,15 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
             }
 
             selected ??= new EventList();
-            if (index < _ownCount)
+            if (index < _objectCount)
             {
                 selected.AppendObject(change);
+            }
+            else if (index < _ownCount)
+            {
+                selected._compact = _compact;
+                (selected._selected ??= []).Add((short)IndexInCompact(index));
+                selected.CountOwn(change);
             }
             else
             {
@@ -120,7 +136,8 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
             }
         }
 
-        selected?.UncountedBytes = 8L * (selected._objects.Length + (selected._runs?.Capacity ?? 0));
+        selected?.UncountedBytes = (8L * (selected._objects.Length + (selected._runs?.Capacity ?? 0)))
+            + (sizeof(short) * (selected._selected?.Capacity ?? 0));
         return selected?.Count == Count ? this : selected;
     }
 
@@ -152,8 +169,12 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
     {
         Array.Resize(ref _objects, Count == _objects.Length ? 2 * Count : _objects.Length);
         _objects[_objectCount++] = change;
-        (Count, Bytes) = (++_ownCount, Bytes + change.Size);
+        CountOwn(change);
     }
+
+    private void CountOwn(WatchEvent change) => (Count, Bytes) = (++_ownCount, Bytes + change.Size);
+
+    private int IndexInCompact(int index) => _selected?[index - _objectCount] ?? (index - _objectCount);
 
     private void AppendPaged(WatchEvent change, SharedEventStorage pages, int inPages)
     {
