@@ -20,7 +20,7 @@ public sealed partial class WriteAheadLog
     internal static (WriteAheadLog Log, WalContents Contents) OpenWith(IFileSystem files, string directory, WalSnapshot start,
         Action<List<Entry>>? added, bool unsafeNoSync, long segmentLimit = SegmentSize)
     {
-        List<WalSegmentName> names = Select(files, directory, start.Index);
+        List<WalSegmentName> names = WalSegmentName.ListFrom(files, directory, start.Index);
         bool repaired = false;
         while (true)
         {
@@ -79,19 +79,8 @@ public sealed partial class WriteAheadLog
     /// <summary>Reads a log without changing or locking it. An incomplete last record is ignored.</summary>
     public static WalContents Read(IFileSystem files, string directory, WalSnapshot start)
     {
-        var opened = new List<IFile>();
-        try
-        {
-            opened.AddRange(Select(files, directory, start.Index)
-                .Select(name => files.Open($"{directory}/{name}", OpenMode.Read)));
-            var reading = new WalContentCollector(start);
-            reading.ReadAll(opened, acceptTorn: true);
-            return new WalContents(reading.Metadata!, reading.State, reading.Entries, false);
-        }
-        finally
-        {
-            opened.ForEach(file => file.Dispose());
-        }
+        WalContentCollector reading = Collect(files, directory, start);
+        return new WalContents(reading.Metadata!, reading.State, reading.Entries, false);
     }
 
     /// <summary>
@@ -127,18 +116,8 @@ public sealed partial class WriteAheadLog
     /// </summary>
     public static IReadOnlyList<WalSnapshot> Snapshots(IFileSystem files, string directory)
     {
-        var opened = new List<IFile>();
-        try
-        {
-            opened.AddRange(Select(files, directory, 0).Select(name => files.Open($"{directory}/{name}", OpenMode.Read)));
-            var reading = new WalContentCollector(null);
-            reading.ReadAll(opened, acceptTorn: true);
-            return [.. reading.Snapshots.Where(snapshot => snapshot.Index <= reading.State.Commit)];
-        }
-        finally
-        {
-            opened.ForEach(file => file.Dispose());
-        }
+        WalContentCollector reading = Collect(files, directory, start: null);
+        return [.. reading.Snapshots.Where(snapshot => snapshot.Index <= reading.State.Commit)];
     }
 
     /// <summary>
@@ -167,42 +146,20 @@ public sealed partial class WriteAheadLog
 
     private static void Close(List<(WalSegmentName, IFile File)> segments) => segments.ForEach(segment => segment.File.Dispose());
 
-    private static List<WalSegmentName> Select(IFileSystem files, string directory, ulong index)
+    private static WalContentCollector Collect(IFileSystem files, string directory, WalSnapshot? start)
     {
-        List<WalSegmentName> all = [];
-        if (files.DirectoryExists(directory))
+        var opened = new List<IFile>();
+        try
         {
-            foreach (string name in files.List(directory))
-            {
-                if (WalSegmentName.TryParse(name, out WalSegmentName segment))
-                {
-                    all.Add(segment);
-                }
-            }
+            opened.AddRange(WalSegmentName.ListFrom(files, directory, start?.Index ?? 0)
+                .Select(name => files.Open($"{directory}/{name}", OpenMode.Read)));
+            var reading = new WalContentCollector(start);
+            reading.ReadAll(opened, acceptTorn: true);
+            return reading;
         }
-
-        if (all.Count == 0)
+        finally
         {
-            throw new WalException($"wal: file not found: {directory}");
+            opened.ForEach(file => file.Dispose());
         }
-
-        // Index 0 selects all segments, even if the first ones were deleted.
-        int first = index == 0 ? 0 : all.FindLastIndex(segment => segment.Index <= index);
-        if (first < 0)
-        {
-            throw new WalException($"wal: file not found which matches the snapshot index '{index}': {directory}");
-        }
-
-        all.RemoveRange(0, first);
-        for (int i = 1; i < all.Count; i++)
-        {
-            if (all[i].Sequence != all[i - 1].Sequence + 1)
-            {
-                throw new WalException(
-                    $"wal: file sequence numbers (starting from {i}) do not increase continuously: {directory}/{all[i]}");
-            }
-        }
-
-        return all;
     }
 }
