@@ -271,7 +271,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
         size = Math.Min(size, streams.Memory.MaxCharge);
         IsWaiting &= response.Created;
         _unread.AddLast((response, size, _messages));
-        streams.Memory.Count(this, size, isBacklog ? size : 0);
+        streams.Memory.Count(this, size, isBacklog || Backlog > 0 ? size : 0);
         _arrival?.TrySetResult();
     }
 
