@@ -176,6 +176,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
                     streams.Memory.Count(this, -size);
                     if (Backlog > 0 && Backlog == UnreadBytes)
                     {
+                        // The reader has finished one message, so the next one no longer waits behind another.
                         streams.Memory.Count(this, 0, -SizeOfOldestMessage());
                     }
 
@@ -343,6 +344,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
         }
     }
 
+    /// <summary>Adds up the unread batches that came from the same message of the member as the oldest one.</summary>
     private long SizeOfOldestMessage() =>
         _unread.TakeWhile(each => each.Message == _unread.First!.Value.Message).Sum(each => each.Size);
 

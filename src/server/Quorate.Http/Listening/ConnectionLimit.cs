@@ -76,6 +76,8 @@ internal sealed class ConnectionLimit(string kind, ConnectionCapacity memory, lo
     public async Task WaitForRoomAsync(Func<int>? openAtPort, CancellationToken cancellation)
     {
         await PaceAsync(cancellation).ConfigureAwait(false);
+
+        // A port's first connections are limited only by the open files ("most"), and later ones by memory too ("Most").
         while (Open >= (openAtPort?.Invoke() < LeastPerPort ? most : Most))
         {
             Warn("the connection limit is reached; new connections wait");
