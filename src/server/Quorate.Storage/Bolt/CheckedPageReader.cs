@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Buffers.Binary;
 using Quorate.Storage.Files;
 
@@ -25,13 +24,13 @@ internal sealed class CheckedPageReader(IFile file, int pageSize, PageChecksums 
 
     /// <summary>Reads a page from the file and compares it with its checksum.</summary>
     /// <exception cref="BoltException">The page is unreadable, missing or damaged.</exception>
-    public void CheckPage(ulong id, ulong highWater) => ArrayPool<byte>.Shared.Return(ReadNode(id, highWater).Array!);
+    public void CheckPage(ulong id, ulong highWater) => NodeBuffers.Return(ReadNode(id, highWater).Array!);
 
-    /// <summary>Reads and checks a page with its overflow pages. The caller returns the array to the shared pool.</summary>
+    /// <summary>Reads and checks a page with its overflow pages. The caller returns the array to <c>NodeBuffers</c>.</summary>
     /// <exception cref="BoltException">The page is unreadable, missing or damaged.</exception>
     public ArraySegment<byte> ReadNode(ulong id, ulong highWater)
     {
-        byte[] node = ArrayPool<byte>.Shared.Rent(pageSize);
+        byte[] node = NodeBuffers.Rent(pageSize);
         ReadPages(id, node.AsSpan(0, pageSize));
         ulong pages = 1UL + BinaryPrimitives.ReadUInt32LittleEndian(node.AsSpan(12));
         if (BinaryPrimitives.ReadUInt64LittleEndian(node) is var found && found != id)
@@ -47,8 +46,8 @@ internal sealed class CheckedPageReader(IFile file, int pageSize, PageChecksums 
         int length = (int)pages * pageSize;
         if (pages > 1)
         {
-            ArrayPool<byte>.Shared.Return(node);
-            node = ArrayPool<byte>.Shared.Rent(length);
+            NodeBuffers.Return(node);
+            node = NodeBuffers.Rent(length);
             ReadPages(id, node.AsSpan(0, length));
         }
 
@@ -65,7 +64,7 @@ internal sealed class CheckedPageReader(IFile file, int pageSize, PageChecksums 
     {
         var leaves = new byte[highWater];
         ulong perRead = (ulong)Math.Max(BytesPerRead / pageSize, 1);
-        byte[] buffer = ArrayPool<byte>.Shared.Rent((int)perRead * pageSize);
+        byte[] buffer = NodeBuffers.Rent((int)perRead * pageSize);
         for (ulong start = 2; start < highWater;)
         {
             int count = 0;
@@ -110,7 +109,7 @@ internal sealed class CheckedPageReader(IFile file, int pageSize, PageChecksums 
             start += at > 0 ? (ulong)at : perRead;
         }
 
-        ArrayPool<byte>.Shared.Return(buffer);
+        NodeBuffers.Return(buffer);
         return leaves;
     }
 

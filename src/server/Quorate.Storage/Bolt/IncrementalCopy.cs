@@ -127,7 +127,7 @@ public sealed class IncrementalCopy : IDisposable
             record = offset == end ? record : BeginRecord(part, offset);
             Extend(part, record, node);
             end = offset + node.Count;
-            ArrayPool<byte>.Shared.Return(node.Array!);
+            NodeBuffers.Return(node.Array!);
             _unread[_next] = false;
         }
 

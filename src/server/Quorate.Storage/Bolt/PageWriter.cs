@@ -1,5 +1,3 @@
-using System.Buffers;
-
 namespace Quorate.Storage.Bolt;
 
 /// <summary>
@@ -11,7 +9,7 @@ internal sealed class PageWriter(BoltDatabase database) : IDisposable
     /// <summary>The size of the buffer in bytes. It is small enough to fit into the processor's cache.</summary>
     private const int BufferSize = 256 * 1024;
 
-    private byte[] _buffer = ArrayPool<byte>.Shared.Rent(BufferSize);
+    private byte[] _buffer = NodeBuffers.Rent(BufferSize);
     private ulong _first;
     private int _length;
 
@@ -31,8 +29,8 @@ internal sealed class PageWriter(BoltDatabase database) : IDisposable
         if (length > _buffer.Length)
         {
             byte[] small = _buffer;
-            _buffer = ArrayPool<byte>.Shared.Rent(length);
-            ArrayPool<byte>.Shared.Return(small);
+            _buffer = NodeBuffers.Rent(length);
+            NodeBuffers.Return(small);
         }
 
         Nodes.Add(id);
@@ -51,5 +49,5 @@ internal sealed class PageWriter(BoltDatabase database) : IDisposable
         }
     }
 
-    public void Dispose() => ArrayPool<byte>.Shared.Return(_buffer);
+    public void Dispose() => NodeBuffers.Return(_buffer);
 }
