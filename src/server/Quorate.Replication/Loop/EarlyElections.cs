@@ -36,7 +36,7 @@ internal sealed class EarlyElections(MemberContext local, RaftNode node)
     /// </summary>
     public void ReportStoppedLeader()
     {
-        if (_stoppedLeader != 0 && local.Inbox.Messages.IsEmpty)
+        if (_stoppedLeader != 0 && !local.Inbox.HasMessages)
         {
             // Operators of etcd give a distant member a longer election timeout to keep it from becoming the leader. To respect
             // that, campaign early only if no other connected voter has a shorter timeout.

@@ -1,5 +1,6 @@
 using Quorate.Raft;
 using Quorate.Replication.Context;
+using Quorate.Replication.Queues;
 
 namespace Quorate.Replication.Loop;
 
@@ -30,7 +31,7 @@ internal sealed class ForwardedProposals(MemberContext local, RaftNode node, Loc
         }
         else if (_held.Count < MaxHeld && _heldBytes < local.Options.MaxEntryBytes / 4)
         {
-            _heldBytes += SizeOf(message);
+            _heldBytes += Inbox.EntryBytesOf(message);
             _held.Enqueue((message, _time.GetTimestamp()));
         }
     }
@@ -51,15 +52,13 @@ internal sealed class ForwardedProposals(MemberContext local, RaftNode node, Loc
                 continue;
             }
 
-            _heldBytes -= SizeOf(message);
+            _heldBytes -= Inbox.EntryBytesOf(message);
             if (!mustWait)
             {
                 changes.StepForwarded(message);
             }
         }
     }
-
-    private static long SizeOf(Message message) => message.Entries.Sum(entry => (long)entry.Data.Length);
 
     private bool MustWait(IReadOnlyList<Entry> entries)
     {

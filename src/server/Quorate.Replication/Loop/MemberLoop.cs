@@ -115,7 +115,7 @@ internal sealed class MemberLoop : Worker
             _inbox.AwaitsApplied = _proposals.Queue.HasWaiting
                 || _node.LogEntries.Applying < Math.Min(_node.LogEntries.Committed, _node.LogEntries.Durable);
         }
-        while (_inbox.HasEvents || !_inbox.Messages.IsEmpty || !_inbox.Proposals.IsEmpty);
+        while (_inbox.HasEvents || _inbox.HasMessages || !_inbox.Proposals.IsEmpty);
 
         _calls.Release();
     }
@@ -172,7 +172,7 @@ internal sealed class MemberLoop : Worker
 
     private void HandleMessages()
     {
-        for (int count = 0; count < MaxMessagesInStep && _inbox.Messages.TryDequeue(out Message? message); count++)
+        for (int count = 0; count < MaxMessagesInStep && _inbox.TakeMessage() is { } message; count++)
         {
             if (message.Type == MessageType.Prop)
             {

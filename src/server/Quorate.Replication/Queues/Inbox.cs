@@ -12,6 +12,8 @@ internal sealed class Inbox
     private const int MaxMessagesWaiting = 16 * 1024;
 
     private readonly ConcurrentQueue<LoopEvent> _events = new();
+    private readonly ConcurrentQueue<Message> _messages = new();
+    private long _entryBytes;
     private bool _awaitsApplied;
 
     /// <summary>The loop that dequeues the events. It is set before any loop starts.</summary>
@@ -19,7 +21,10 @@ internal sealed class Inbox
 
     public bool HasEvents => !_events.IsEmpty;
 
-    public ConcurrentQueue<Message> Messages { get; } = new();
+    public bool HasMessages => !_messages.IsEmpty;
+
+    /// <summary>Returns the limit on the log entries in waiting messages, in bytes. One message may pass the limit.</summary>
+    public Func<long> MaxEntryBytes { get; set; } = () => long.MaxValue;
 
     public ConcurrentQueue<PendingProposal> Proposals { get; } = new();
 
@@ -33,6 +38,17 @@ internal sealed class Inbox
     {
         get => Volatile.Read(ref _awaitsApplied);
         set => Interlocked.Exchange(ref _awaitsApplied, value);
+    }
+
+    public static long EntryBytesOf(Message message)
+    {
+        long bytes = 0;
+        for (int index = message.Entries.Count - 1; index >= 0; index--)
+        {
+            bytes += message.Entries[index].Data.Length;
+        }
+
+        return bytes;
     }
 
     /// <param name="wake">False if the event can wait until the member loop runs for another reason.</param>
@@ -82,17 +98,34 @@ internal sealed class Inbox
         Wake();
     }
 
-    /// <summary>Queues a message from a peer. Returns false if the queue is full.</summary>
+    /// <summary>
+    /// Queues a message from a peer. Returns false if the queue is full. A peer sends as much as its own memory allows, which may
+    /// be far more than this member has. Only writes are limited by size, so that heartbeats, votes and reads still pass.
+    /// </summary>
     public bool Receive(Message message)
     {
-        if (Messages.Count >= MaxMessagesWaiting)
+        long bytes = EntryBytesOf(message), waiting = Volatile.Read(ref _entryBytes);
+        bool carriesWrites = bytes > 0 && message.Type is MessageType.App or MessageType.Prop;
+        if (_messages.Count >= MaxMessagesWaiting || (carriesWrites && waiting > 0 && waiting >= MaxEntryBytes()))
         {
             return false;
         }
 
-        Messages.Enqueue(message);
+        Interlocked.Add(ref _entryBytes, bytes);
+        _messages.Enqueue(message);
         Wake();
         return true;
+    }
+
+    /// <summary>Removes and returns the oldest message; null if there is none.</summary>
+    public Message? TakeMessage()
+    {
+        if (_messages.TryDequeue(out Message? message))
+        {
+            Interlocked.Add(ref _entryBytes, -EntryBytesOf(message));
+        }
+
+        return message;
     }
 
     public void Wake() => Reader?.Wake();

@@ -28,6 +28,7 @@ internal sealed class MemberParts
         ReplicatedState stores = ReplicatedState = new(start.Backend, start.Cluster, options, local.Log, local.Id);
         RaftNode node = CreateNode(local, start);
         options.Heap.Register(HeapConsumer.Log, () => node.LogEntries.Bytes);
+        local.Inbox.MaxEntryBytes = () => options.Heap.LimitOf(HeapConsumer.Log) / 2;
         var committer = new DatabaseWorker(stores.Backend, stores.Keyspace, start.Snapshots, options, local.Log);
         var writer = new WalWriter(start.Wal, start.Snapshots, local.Transport, options.Time, local.Log)
         {
