@@ -137,7 +137,12 @@ internal sealed class KeyIndex
 
         long before = history.Size;
         history.Add(revision, created, version);
-        HistoryBytes += Measure(history) - before;
+
+        // Most changes fit into the history's array. Other threads read the sizes often, so needless writes are expensive.
+        if (history.Size != before)
+        {
+            HistoryBytes += Measure(history) - before;
+        }
     }
 
     /// <summary>Deletes a live key that the writer has found during this change.</summary>

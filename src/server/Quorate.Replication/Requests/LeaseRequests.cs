@@ -35,20 +35,11 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
     /// </summary>
     private readonly SlowStartRequestLimiter _connections = new(local.Options.Time, local.ContinuationOptions);
 
-    public async Task<long> RenewAsync(long id, IQueuedCall? call, CancellationToken cancellation)
-    {
-        long started = _time.GetTimestamp();
-        if (_forwarder.IsAvailable && leases.Exists(id)
-            && await _forwarder.RenewAsync(id, cancellation).ConfigureAwait(false) is not RenewalBatch.Undecided and long ttl)
-        {
-            return ttl;
-        }
-
-        return await OnLeaderAsync(started,
-            () => RenewLocalAsync(id, cancellation), (leader, limit) => PostRenewalAsync(leader, id, call, limit),
-            body => LeaseKeepAliveResponse.Parser.ParseFrom(body) is var response && response.ID == id ? response.TTL : null,
-            cancellation).ConfigureAwait(false) ?? 0;
-    }
+    /// <summary>Renews a lease through the leader. Returns its time to live in seconds; 0 if it does not exist.</summary>
+    public Task<long> RenewAsync(long id, IQueuedCall? call, CancellationToken cancellation) =>
+        _forwarder.IsAvailable && leases.Exists(id)
+            ? RenewInBatchAsync(id, call, cancellation)
+            : RenewSinglyAsync(id, call, _time.GetTimestamp(), cancellation);
 
     public async Task<LeaseTimeToLiveResponse> TimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation) =>
         await OnLeaderAsync(_time.GetTimestamp(), () => LocalTimeToLiveAsync(id, withKeys, cancellation),
@@ -56,7 +47,8 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
                 local.Transport.PostLeaseAsync(leader, LookUpPath, LeaseInternal.EncodeRequest(id, withKeys), limit),
             body => LeaseInternal.DecodeResponse(body), cancellation).ConfigureAwait(false) ?? Unknown(id);
 
-    public async Task<long?> RenewLocalAsync(long id, CancellationToken cancellation)
+    /// <summary>Renews a lease on this member, which must lead. Returns its time to live; 0 if it does not exist.</summary>
+    public async Task<long> RenewLocalAsync(long id, CancellationToken cancellation)
     {
         ulong term = local.IsLeader ? local.State.Term : throw new NotPrimaryException();
 
@@ -77,7 +69,7 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
         }
 
         return ttl is null || await checkpoints.TryClearAsync(id, ttl.Value, term).ConfigureAwait(false)
-            ? ttl
+            ? ttl ?? 0
             : throw new NotPrimaryException();
     }
 
@@ -145,6 +137,20 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
         }
     }
 
+    private async Task<long> RenewInBatchAsync(long id, IQueuedCall? call, CancellationToken cancellation)
+    {
+        long started = _time.GetTimestamp();
+        return await _forwarder.RenewAsync(id, cancellation).ConfigureAwait(false) is not RenewalBatch.Undecided and long ttl
+            ? ttl
+            : await RenewSinglyAsync(id, call, started, cancellation).ConfigureAwait(false);
+    }
+
+    private Task<long> RenewSinglyAsync(long id, IQueuedCall? call, long started, CancellationToken cancellation) =>
+        OnLeaderAsync(started,
+            () => RenewLocalAsync(id, cancellation), (leader, limit) => PostRenewalAsync(leader, id, call, limit),
+            body => LeaseKeepAliveResponse.Parser.ParseFrom(body) is var response && response.ID == id ? response.TTL : 0,
+            cancellation);
+
     private async Task<byte[]?> PostRenewalAsync(ClusterMember leader, long id, IQueuedCall? call, CancellationToken cancellation)
     {
         await _connections.WaitAsync(call, cancellation).ConfigureAwait(false);
@@ -161,8 +167,7 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
 
     /// <summary>
     /// Runs a call locally if this member is the leader, and otherwise forwards it to the leader. It retries while leaders
-    /// change. The result is null if the leader responds to a forwarded call that the lease is unknown, or if the local call
-    /// returns null.
+    /// change. The result is null or 0 if the leader responds to a forwarded call that the lease is unknown.
     /// </summary>
     private async Task<T?> OnLeaderAsync<T>(long started, Func<Task<T>> runHere,
         Func<ClusterMember, CancellationToken, Task<byte[]?>> post, Func<byte[], T> decode, CancellationToken cancellation)

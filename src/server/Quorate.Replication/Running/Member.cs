@@ -296,8 +296,8 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public Task<LeaseTimeToLiveResponse> LeaseTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation) =>
         _parts.Leases.TimeToLiveAsync(id, withKeys, cancellation);
 
-    public Task<long?> RenewLocalLeaseAsync(long id, CancellationToken cancellation) =>
-        _parts.Leases.RenewLocalAsync(id, cancellation);
+    public async Task<long?> RenewLocalLeaseAsync(long id, CancellationToken cancellation) =>
+        await _parts.Leases.RenewLocalAsync(id, cancellation).ConfigureAwait(false) is > 0 and long ttl ? ttl : null;
 
     Task<long[]> IMember.RenewLocalLeasesAsync(long[] ids, CancellationToken cancellation) =>
         _parts.Leases.RenewLocalAsync(ids, cancellation);
