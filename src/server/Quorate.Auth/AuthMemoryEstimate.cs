@@ -11,6 +11,9 @@ namespace Quorate.Auth;
 /// </summary>
 internal static class AuthMemoryEstimate
 {
+    /// <summary>The most bytes that are counted for each byte of a name or a permission.</summary>
+    public const long MostPerByte = Copies * BytesPerLetter;
+
     private const int Copies = 2;
     private const int RecordSize = 400;
     private const int PermissionSize = 200;

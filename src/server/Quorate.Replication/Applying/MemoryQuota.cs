@@ -32,9 +32,6 @@ internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore au
     /// </summary>
     private const int HashLength = 80;
 
-    /// <summary>The most bytes that <see cref="AuthMemoryEstimate"/> counts for each byte of a name or a permission.</summary>
-    private const int AccountBytesPerByte = 6;
-
     /// <summary>The memory that the pending changes of users and roles may add.</summary>
     private long _claimed;
 
@@ -51,7 +48,7 @@ internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore au
     /// </summary>
     public IDisposable Claim(InternalRaftRequest request)
     {
-        long bytes = (long)AccountBytesPerByte * request.CalculateSize();
+        long bytes = AuthMemoryEstimate.MostPerByte * request.CalculateSize();
         var claim = new PendingChange(this, bytes);
         if (heap.DataBytes + Interlocked.Add(ref _claimed, bytes) - bytes >= heap.ClusterLimit && AddsData(request))
         {

@@ -114,7 +114,7 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
     private List<string> RolesOf(StoredLimit limit)
     {
         List<string> names = [];
-        foreach (string name in services.Member.Auth.View.Roles.Keys)
+        foreach (string name in services.Member.Auth.SettingRoles)
         {
             if (StoredLimit.Parse(name)?.IsSameLimit(limit) == true)
             {
