@@ -4,7 +4,8 @@ namespace Quorate.Fairness;
 /// The memory that one call holds until its work ends: its state and its requests. The memory budget never evicts this memory,
 /// because a running call can no longer be refused. Small amounts are counted without a lock. It is thread-safe.
 /// </summary>
-internal class CallMemory(ConnectionCallMemory charges)
+/// <param name="isShort">Whether the <see cref="ShortCallLimit"/> applies. It must not end an established stream.</param>
+internal class CallMemory(ConnectionCallMemory charges, bool isShort = true)
 {
     /// <summary>A call that expects to need at most this many bytes needs no admission ticket for them.</summary>
     public const int SmallSize = 2048;
@@ -25,7 +26,7 @@ internal class CallMemory(ConnectionCallMemory charges)
 
     /// <summary>Creates a count for memory that is charged to an account but belongs to no connection.</summary>
     public CallMemory(Account account)
-        : this(account.StartCharges())
+        : this(account.StartCharges(), isShort: false)
     {
     }
 
@@ -85,14 +86,14 @@ internal class CallMemory(ConnectionCallMemory charges)
     /// <inheritdoc cref="Reservation.TryAdd"/>
     public bool TryCharge(long bytes, long headroom = 0)
     {
-        if (!charges.Bytes.TryAdd(bytes, headroom))
+        if (!charges.TryAdd(bytes, headroom, isShort))
         {
             return false;
         }
 
         if (Interlocked.Add(ref _bytes, bytes) < 0)
         {
-            charges.Bytes.Remove(bytes);
+            charges.Remove(bytes, isShort);
         }
 
         return true;
@@ -106,7 +107,7 @@ internal class CallMemory(ConnectionCallMemory charges)
     {
         if (Interlocked.Add(ref _bytes, -bytes) >= 0)
         {
-            charges.Bytes.Remove(bytes);
+            charges.Remove(bytes, isShort);
         }
     }
 
@@ -117,7 +118,7 @@ internal class CallMemory(ConnectionCallMemory charges)
     {
         if (Interlocked.Exchange(ref _bytes, Ended) is > 0 and long bytes)
         {
-            charges.Bytes.Remove(bytes);
+            charges.Remove(bytes, isShort);
         }
 
         ReturnTicket();

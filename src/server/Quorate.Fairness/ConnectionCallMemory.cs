@@ -11,12 +11,44 @@ internal sealed class ConnectionCallMemory(Account account, Action<int>? countWa
     /// suspended client does not hold up other clients of the same user.
     /// </summary>
     private readonly PoolUsage _tickets = new(account.Budget, account.Budget.Admission.Pool);
+    private readonly BudgetedByteCounter _bytes = account.CountCalls();
+    private long _shortBytes;
 
     public Account Account => account;
 
     public Caller Caller { get; init; } = Caller.None;
 
-    public BudgetedByteCounter Bytes { get; } = account.CountCalls();
+    /// <summary>Adds bytes of a call. Returns false, and adds nothing, if memory is short.</summary>
+    /// <param name="headroom">The bytes of the budget that this growth may not use.</param>
+    /// <param name="isShort">Whether the <see cref="ShortCallLimit"/> applies to the call.</param>
+    public bool TryAdd(long bytes, long headroom, bool isShort)
+    {
+        if (!_bytes.TryAdd(bytes, headroom))
+        {
+            return false;
+        }
+
+        if (isShort && bytes > 0 && !account.Budget.ShortCalls.TryAdd(bytes, Interlocked.Add(ref _shortBytes, bytes)))
+        {
+            Interlocked.Add(ref _shortBytes, -bytes);
+            _bytes.Remove(bytes);
+            return false;
+        }
+
+        return true;
+    }
+
+    /// <summary>Removes bytes that <see cref="TryAdd"/> has added.</summary>
+    public void Remove(long bytes, bool isShort)
+    {
+        if (isShort)
+        {
+            Interlocked.Add(ref _shortBytes, -bytes);
+            account.Budget.ShortCalls.Remove(bytes);
+        }
+
+        _bytes.Remove(bytes);
+    }
 
     /// <summary>Asks for the admission of a call that expects to need this many bytes.</summary>
     public AdmissionTicket TakeTicket(long bytes) => account.Budget.Admission.Enter(_tickets, bytes);

@@ -91,6 +91,9 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// </summary>
     public long ContainerRoom => (container?.Invoke() ?? ProcessMemory.Total) - ContainerBaseBytes - DataBytes - LoadingBytes;
 
+    /// <summary>The bytes that all short calls may hold together: half of what the data and the clients leave free.</summary>
+    public long ShortCallRoom => (RoomFor(HeapConsumer.Calls) - LastingCalls) / 2;
+
     /// <summary>Begins to close connections until the rest fit. It does not block.</summary>
     public Action ShedClients { get; set; } = () => { };
 
@@ -154,7 +157,7 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
 
     /// <summary>
     /// Resizes the budget for calls, and closes client connections if they no longer fit into the heap. It is called at each tick
-    /// of the member, and between ticks as the data grows.
+    /// of the member, and between ticks as the data or the connections grow.
     /// </summary>
     public void FitClients()
     {

@@ -37,10 +37,12 @@ internal sealed class MemoryBudget
     }
 
     /// <param name="limit">Returns the current limit in bytes.</param>
-    public MemoryBudget(Func<long> limit, TimeProvider time)
+    /// <param name="shortCallRoom">Returns the bytes that the heap has for short calls; null for the whole limit.</param>
+    public MemoryBudget(Func<long> limit, TimeProvider time, Func<long>? shortCallRoom = null)
     {
         (_limit, Time) = (limit, time);
         Calls = new MemoryPool(limit, time);
+        ShortCalls = new ShortCallLimit(Calls, shortCallRoom ?? limit);
         Queues = new MemoryPool(() => QueueLimit, time);
         Admission = new AdmissionQueue(() => QueueLimit, time);
     }
@@ -61,6 +63,8 @@ internal sealed class MemoryBudget
 
     /// <summary>Makes large requests wait before they are read, so that they do not fill <see cref="Calls"/>.</summary>
     public AdmissionQueue Admission { get; }
+
+    public ShortCallLimit ShortCalls { get; }
 
     public TimeProvider Time { get; }
 
@@ -91,8 +95,8 @@ internal sealed class MemoryBudget
     /// <summary>The bytes reserved in <c>Calls</c> and <c>Queues</c>. Admission tickets are not included.</summary>
     public long Used => Calls.Used + Queues.Used;
 
-    /// <summary>How often a reservation in <c>Calls</c> or <c>Queues</c> was evicted or could not grow.</summary>
-    public long Shortages => Calls.Shortages + Queues.Shortages;
+    /// <summary>How often memory for a call or a queue was refused or evicted.</summary>
+    public long Shortages => Calls.Shortages + Queues.Shortages + ShortCalls.Refusals;
 
     /// <summary>
     /// Returns the budget for a heap of this size in bytes: a third of it, but at least 32 MiB. The rest is for keys, the log and
@@ -120,7 +124,7 @@ internal sealed class MemoryBudget
         // of date by at most one tick or batch of changes. New streams, which stay, are checked against the current room.
         long limit = Planned();
         heap.ResizeBudget = () => Volatile.Write(ref limit, Planned());
-        var budget = new MemoryBudget(() => Volatile.Read(ref limit), TimeProvider.System)
+        var budget = new MemoryBudget(() => Volatile.Read(ref limit), TimeProvider.System, () => heap.ShortCallRoom)
         {
             _clientRoom = () => heap.ClientRoom,
         };

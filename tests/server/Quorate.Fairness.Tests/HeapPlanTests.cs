@@ -94,6 +94,23 @@ public sealed class HeapPlanTests
         Assert.Equal((32 * MiB, 8 * MiB), (before, budget.Limit));
     }
 
+    [Fact]
+    public void Short_calls_of_many_connections_share_the_free_heap_while_small_calls_and_streams_still_pass()
+    {
+        var plan = new HeapPlan(() => 96 * MiB);
+        var accounts = new Accounts(FairScheduler.Shared, MemoryBudget.Within(plan, maxRequest: 2 * MiB));
+        Hold(plan, HeapConsumer.Connections, plan.RoomFor(HeapConsumer.Connections) - (20 * MiB));
+
+        List<CallMemory> calls = Start(32 << 10);
+        Assert.Equal((320, 1280, 5000), (calls.Count, Start(4 << 10).Count, Start(4 << 10, isShort: false).Count));
+
+        calls.ForEach(call => call.ReleaseAll());
+        Assert.Equal(160, Start(32 << 10).Count);
+
+        List<CallMemory> Start(int bytes, bool isShort = true) => [.. Enumerable.Range(0, 5000)
+            .Select(_ => new CallMemory(accounts.Create().StartCharges(), isShort)).Where(call => call.TryCharge(bytes))];
+    }
+
     private static long Hold(HeapPlan plan, HeapConsumer part, long bytes)
     {
         plan.Register(part, () => bytes);

@@ -52,7 +52,7 @@ public sealed class AccountFinderTests
 
         // A login on a new connection is served although the other connections have used up the memory budget.
         Assert.True(first.Own.Reserve(evict: null).TryAdd(finder.Accounts.Budget.Limit / 5 * 4));
-        Assert.True(finder.Connect(null, null).ChargesOf(null).Bytes.TryAdd(10_000));
+        Assert.True(finder.Connect(null, null).ChargesOf(null).TryAdd(10_000, headroom: 0, isShort: true));
     }
 
     [Fact]

@@ -55,9 +55,39 @@ public sealed class ConnectionCapacityTests
     public void Fewer_connections_fit_with_HTTP_1()
     {
         ConnectionCapacity memory = In(128);
-        memory.AddHttp1(3018);
+        memory.AddExtra(3018 * HalfClose.Http1Bytes);
 
         Assert.Equal(3018, memory.Capacity);
+    }
+
+    [Fact]
+    public void Connections_that_outgrow_the_heap_are_shed_without_waiting_for_a_tick()
+    {
+        int rounds = 0;
+        ConnectionCapacity memory = In(128);
+        memory.Join(new HeapPlan(() => 96 << 20) { ShedClients = () => rounds++ }, () => 5000);
+
+        memory.AddExtra(5000 * 2000);
+        Assert.Equal(0, rounds);
+        memory.AddExtra(5000 * 4000);
+        Assert.Equal(1, rounds);
+    }
+
+    [Fact]
+    public void Only_a_shortage_that_the_growth_of_connections_deepens_is_an_overrun()
+    {
+        var plan = new HeapPlan(() => 96 << 20);
+        ConnectionCapacity memory = In(128);
+        memory.Join(plan, () => 2000);
+        memory.AddExtra(10 << 20);
+
+        plan.LoadingBytes = 50 << 20;
+        memory.AddExtra(1 << 20);
+        Assert.False(memory.IsOverrun);
+        memory.AddExtra(2 << 20);
+        Assert.True(memory.IsOverrun);
+        plan.LoadingBytes = 0;
+        Assert.False(memory.IsOverrun);
     }
 
     private static ConnectionCapacity In(long mebibytes, bool hasTls = false) =>

@@ -8,11 +8,15 @@ internal sealed class ClosedStreams
 {
     private const int MaxKnown = 1000;
     private const int MaxGaps = 16;
+    private const int SetEntryBytes = 16;
 
     private readonly HashSet<uint> _unfinished = [];
     private readonly Queue<uint> _order = [];
     private readonly Queue<(uint First, uint Last)> _gaps = [];
     private uint _forgotten;
+
+    /// <summary>The approximate memory of the remembered streams in bytes.</summary>
+    public int Bytes => (sizeof(uint) * _order.Capacity) + (SetEntryBytes * _unfinished.Capacity);
 
     /// <summary>
     /// Records that the server closed a stream before the request was complete. More of the request may still arrive.

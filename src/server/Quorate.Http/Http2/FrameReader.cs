@@ -1,16 +1,17 @@
 using System.Runtime.CompilerServices;
+using Quorate.Http.Listening;
 
 namespace Quorate.Http.Http2;
 
 /// <summary>Receives the bytes of a connection and divides them into frames. Only the reading thread uses it.</summary>
 /// <param name="share">
-/// The bytes that this connection may use for its input buffer, within fixed bounds. See <see cref="Http2Server.NextShare"/>.
+/// The bytes that this connection may keep for its input buffer, within fixed bounds. See <see cref="Http2Server.NextShare"/>.
 /// </param>
 internal sealed class FrameReader(IByteChannel channel, KeepAliveTimer keepAlive, long share)
 {
     /// <summary>
-    /// The initial size of the input buffer in bytes. It is enough for a client that only watches and renews leases. An idle
-    /// connection keeps only this buffer, so it is small.
+    /// The initial size of the input buffer in bytes. It is enough for a client that only watches and renews leases. Every
+    /// connection has at least this buffer, so it is small.
     /// </summary>
     private const int FirstInput = 512;
 
@@ -29,6 +30,7 @@ internal sealed class FrameReader(IByteChannel channel, KeepAliveTimer keepAlive
     private const int BytesPerFrame = 2048;
 
     private readonly int _maxInput = (int)Math.Clamp(share, Http2Frame.HeaderLength + Http2Frame.MaxPayload, 64 * 1024);
+    private readonly long _maxKept = Math.Max(share, FirstInput);
     private byte[] _input = new byte[FirstInput];
     private int _start;
     private int _end;
@@ -37,9 +39,24 @@ internal sealed class FrameReader(IByteChannel channel, KeepAliveTimer keepAlive
     /// <summary>Whether the connection must yield its thread before it processes another frame.</summary>
     public bool IsTurnOver => _framesInTurn >= FramesPerTurn;
 
+    /// <summary>The bytes by which the input buffer has grown.</summary>
+    public int ExtraBytes => _input.Length - FirstInput;
+
     private static ReadOnlySpan<byte> Preface => "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8;
 
     public void BeginTurn() => _framesInTurn = 0;
+
+    /// <summary>
+    /// Replaces an empty buffer that exceeds the connection's share. The next read holds the buffer for as long as the client is
+    /// silent, so it could not be freed later.
+    /// </summary>
+    public void TrimIfCrowded(ExtraConnectionMemory memory)
+    {
+        if (_start == _end && _input.Length > _maxKept && memory.IsCrowded)
+        {
+            (_input, _start, _end) = (new byte[FirstInput], 0, 0);
+        }
+    }
 
     /// <summary>Receives and skips the connection preface. Returns false if the client disconnects first.</summary>
     /// <exception cref="Http2Exception">The bytes differ from the preface (RFC 9113 §3.4).</exception>

@@ -11,7 +11,7 @@ namespace Quorate.Http.Http2;
 /// A request and its response, as the gRPC method that handles it sees them. The thread that reads the connection delivers the
 /// request. Any thread may write the response, but only one at a time.
 /// </summary>
-internal abstract class GrpcStreamBase(RequestHead head, ConnectionCallMemory charges) : CallMemory(charges)
+internal abstract class GrpcStreamBase(RequestHead head, ConnectionCallMemory charges) : CallMemory(charges, head.IsShort)
 {
     /// <summary>The size of the prefix before each gRPC message in bytes: a compression flag and the length.</summary>
     public const int PrefixLength = 5;

@@ -20,6 +20,9 @@ internal sealed class HeaderBlockReader(Http2Server server, Account account)
     private byte[] _lastBlock = [];
     private RequestHead? _lastHead;
 
+    /// <summary>The approximate memory that is kept between header blocks, in bytes.</summary>
+    public int Bytes => _decoder.Bytes + (_fields.Capacity * IntPtr.Size) + _lastBlock.Length + (_lastHead?.Size ?? 0);
+
     /// <summary>The stream whose block awaits a CONTINUATION frame; 0 if there is none.</summary>
     public uint IncompleteStream { get; private set; }
 
@@ -78,10 +81,10 @@ internal sealed class HeaderBlockReader(Http2Server server, Account account)
             return _lastHead;
         }
 
-        _fields.Clear();
         long version = _decoder.Version;
         bool fits = _decoder.Decode(block, _fields);
         var head = new RequestHead(_fields, isTooLarge: !fits);
+        _fields.Clear();
         head.GrpcMethod = head.IsValid ? server.FindGrpcMethod(head) : null;
         bool isRepeatable = _decoder.Version == version && fits && block.Length <= Http2Frame.MaxPayload;
         _lastHead = isRepeatable ? head : null;
@@ -92,7 +95,6 @@ internal sealed class HeaderBlockReader(Http2Server server, Account account)
     /// <summary>Decodes trailers, whose content is ignored. Returns false if they are too large or not allowed.</summary>
     public bool DecodeTrailers(ReadOnlySpan<byte> block)
     {
-        _fields.Clear();
         long version = _decoder.Version;
         bool fits = _decoder.Decode(block, _fields);
         if (_decoder.Version != version)
@@ -100,7 +102,9 @@ internal sealed class HeaderBlockReader(Http2Server server, Account account)
             _lastHead = null;
         }
 
-        return fits && _fields.TrueForAll(field => field.IsRegular);
+        bool areRegular = _fields.TrueForAll(field => field.IsRegular);
+        _fields.Clear();
+        return fits && areRegular;
     }
 
     /// <summary>Starts a block. Returns the part of the HEADERS frame that belongs to it.</summary>

@@ -11,10 +11,17 @@ internal sealed class HpackDecoder
     /// <summary>The size of the dynamic table in bytes. This is the protocol's default, so it need not be announced.</summary>
     public const int TableSize = 4096;
 
+    /// <summary>
+    /// The size that is announced, but not enforced, to a client whose share of memory is below <see cref="MaxBytes"/>. Go's
+    /// client adds the timeout of each call to the table, and so fills one of any size.
+    /// </summary>
+    public const int SmallTableSize = 1024;
+
+    /// <summary>The highest value of <see cref="Bytes"/>.</summary>
+    public const int MaxBytes = sizeof(char) * TableSize;
+
     /// <summary>The maximum total size of a request's header fields in bytes.</summary>
     public const int MaxListSize = 64 * 1024;
-
-    private const int MaxEntries = TableSize / 32;
 
     private static readonly HeaderField[] s_static =
     [
@@ -33,11 +40,13 @@ internal sealed class HpackDecoder
         new("transfer-encoding", ""), new("user-agent", ""), new("vary", ""), new("via", ""), new("www-authenticate", ""),
     ];
 
-    private readonly HeaderField[] _table = new HeaderField[MaxEntries];
-    private int _newest;
-    private int _count;
+    /// <summary>The dynamic table, oldest entry first. It has at most 128 entries, and usually only a few.</summary>
+    private readonly List<HeaderField> _table = [];
     private int _size;
     private int _limit = TableSize;
+
+    /// <summary>The approximate memory of the dynamic table in bytes.</summary>
+    public int Bytes => sizeof(char) * _size;
 
     /// <summary>Increases when the table changes. While it stays the same, equal blocks decode to equal fields.</summary>
     public long Version { get; private set; }
@@ -91,13 +100,12 @@ internal sealed class HpackDecoder
 
     private HeaderField Find(int index)
     {
-        if (index <= 0 || index - s_static.Length > _count)
+        if (index <= 0 || index - s_static.Length > _table.Count)
         {
             throw Broken("no such field");
         }
 
-        int age = index - s_static.Length - 1;
-        return age < 0 ? s_static[index - 1] : _table[(_newest - age + MaxEntries) % MaxEntries];
+        return index <= s_static.Length ? s_static[index - 1] : _table[^(index - s_static.Length)];
     }
 
     private void Add(HeaderField field)
@@ -106,9 +114,7 @@ internal sealed class HpackDecoder
         Shrink(_limit - field.Size);
         if (field.Size <= _limit)
         {
-            _newest = (_newest + 1) % MaxEntries;
-            _table[_newest] = field;
-            _count++;
+            _table.Add(field);
             _size += field.Size;
         }
     }
@@ -127,10 +133,10 @@ internal sealed class HpackDecoder
 
     private void Shrink(int limit)
     {
-        while (_count > 0 && _size > limit)
+        while (_table.Count > 0 && _size > limit)
         {
-            _size -= _table[(_newest - _count + 1 + MaxEntries) % MaxEntries].Size;
-            _count--;
+            _size -= _table[0].Size;
+            _table.RemoveAt(0);
         }
     }
 

@@ -81,6 +81,7 @@ internal sealed class Http2Connection
             Features.Get<IConnectionHeartbeatFeature>()?.OnHeartbeat(_ => CheckAlive(Environment.TickCount64), this);
         }
 
+        using var memory = new ExtraConnectionMemory(Context);
         bool isBroken = false;
         try
         {
@@ -94,7 +95,12 @@ internal sealed class Http2Connection
             while (isOpen && !_sender.IsBroken)
             {
                 ProcessFrames();
-                if (_reader.IsTurnOver)
+                _reader.TrimIfCrowded(memory);
+                if (!memory.TrySet(_reader.ExtraBytes + Requests.HeaderBytes + _streams.Bytes))
+                {
+                    _sender.Break();
+                }
+                else if (_reader.IsTurnOver)
                 {
                     _reader.BeginTurn();
                     await Task.Yield();
@@ -232,10 +238,11 @@ internal sealed class Http2Connection
             (Http2Setting.MaxConcurrentStreams, (uint)Server.Limits.MaxStreams),
             (Http2Setting.InitialWindowSize, (uint)_windows.InitialWindow),
             (Http2Setting.MaxHeaderListSize, HpackDecoder.MaxListSize),
+            (Http2Setting.HeaderTableSize, HpackDecoder.SmallTableSize),
         ];
         lock (_gate)
         {
-            _writer.WriteSettings(settings);
+            _writer.WriteSettings(Server.NextShare < HpackDecoder.MaxBytes ? settings : settings[..^1]);
             _writer.WriteWindowUpdate(0, _windows.ConnectionWindow - ResponseScheduler.DefaultWindow);
         }
 

@@ -67,6 +67,12 @@ internal sealed class RequestHead
     /// <summary>The memory of the fields in bytes.</summary>
     public int Size { get; }
 
+    /// <summary>Whether the request opens a gRPC stream, or a gRPC call that may wait for long.</summary>
+    public bool IsLasting => GrpcMethod is { IsStream: true } or { IsLongLived: true };
+
+    /// <summary>Whether the request is a short call. A plain POST of unknown length may be a stream of JSON messages.</summary>
+    public bool IsShort => GrpcMethod is null ? Method != "POST" || ContentLength is not null : !IsLasting;
+
     public string Method { get; }
 
     public string Path { get; }

@@ -33,6 +33,9 @@ internal sealed class RequestReceiver(
     /// <inheritdoc cref="HeaderBlockReader.IncompleteStream"/>
     public uint IncompleteStream => _headers.IncompleteStream;
 
+    /// <inheritdoc cref="HeaderBlockReader.Bytes"/>
+    public int HeaderBytes => _headers.Bytes;
+
     /// <summary>
     /// Whether a stream is idle: its id is above all that the client has used, or is even and so reserved for the server (RFC
     /// 9113 §5.1).
@@ -203,7 +206,7 @@ internal sealed class RequestReceiver(
 
         // The budget assumes that calls cause twice their counted size in garbage. A long-lived stream causes little, so only
         // half of its size is charged.
-        return head.GrpcMethod is { IsStream: true } or { IsLongLived: true }
+        return head.IsLasting
             ? streams.TryCount(stream) && stream.TryCharge((connection.Server.StreamSize / 2) + head.Size, budget.StreamHeadroom)
             : stream.TryCharge((head.GrpcMethod is null ? ExchangeSize : CallSize) + head.Size, budget.CallHeadroom);
     }

@@ -1,18 +1,23 @@
 using System.Net.Sockets;
+using Quorate.Http.Listening;
 
 namespace Quorate.Http.Http2;
 
 /// <summary>The byte stream of a connection that uses its socket directly.</summary>
+/// <param name="socket">It must not block.</param>
 internal sealed class SocketChannel(Socket socket) : IByteChannel
 {
     public ValueTask<int> ReceiveAsync(Memory<byte> buffer) => socket.ReceiveAsync(buffer, SocketFlags.None);
 
-    public async ValueTask SendAsync(ReadOnlyMemory<byte> bytes)
+    public ValueTask SendAsync(ReadOnlyMemory<byte> bytes)
     {
-        while (bytes.Length > 0)
+        int sent = socket.Send(bytes.Span, SocketFlags.None, out SocketError error);
+        if (error is not (SocketError.Success or SocketError.WouldBlock))
         {
-            bytes = bytes[await socket.SendAsync(bytes, SocketFlags.None).ConfigureAwait(false)..];
+            throw new SocketException((int)error);
         }
+
+        return sent == bytes.Length ? default : socket.SendAllAsync(bytes[Math.Max(sent, 0)..], CancellationToken.None);
     }
 
     public ValueTask EndSendingAsync()

@@ -11,7 +11,14 @@ namespace Quorate.Http.Http2;
 internal sealed class StreamTable(Http2Server server, OutgoingFrameBuffer writer, ConnectionLimit? limit,
     ConnectionHeapBytes? footprint)
 {
+    private const int EntryBytes = 28;
+
     private readonly Dictionary<uint, Http2Stream> _open = [];
+
+    /// <summary>
+    /// The approximate memory of the tables without the streams, in bytes. It never falls, and may be read without the lock.
+    /// </summary>
+    public long Bytes => ((long)EntryBytes * _open.Capacity) + Closed.Bytes;
 
     public Dictionary<uint, Http2Stream>.ValueCollection Open => _open.Values;
 

@@ -15,14 +15,20 @@ internal sealed class ConnectionCapacity(HeapPlan plan)
     /// </summary>
     public const int Least = 256;
 
-    // The measured memory of one connection in bytes: on the heap without TLS, on the heap with TLS, and in total with TLS, most
-    // of which is OpenSSL's and outside the heap. HandshakeExtra is added during a TLS handshake, and Http1Extra for an HTTP/1.1
-    // connection.
+    // The measured memory of a new connection in bytes: on the heap without TLS, on the heap with TLS, and in total with TLS,
+    // most of which is OpenSSL's and outside the heap. HandshakeExtra is added during a TLS handshake.
     private const long PlainHeap = 8 << 10;
     private const long TlsHeap = 14 << 10;
     private const long TlsTotal = 36 << 10;
     private const long HandshakeExtra = 40 << 10;
-    private const long Http1Extra = 11 << 10;
+
+    /// <summary>
+    /// Thousands of connections can grow between two ticks of the member. So the heap plan also checks whether they still fit
+    /// whenever their extra memory passes a multiple of this many bytes.
+    /// </summary>
+    private const long ExtraPerCheck = 1 << 20;
+
+    private const long MaxDeficit = 2 * ExtraPerCheck;
 
     /// <summary>
     /// Streams may always take an eighth of the heap that connections and streams share, so that leaked connections cannot stop
@@ -34,12 +40,23 @@ internal sealed class ConnectionCapacity(HeapPlan plan)
     private long _streams;
     private long _native;
     private long _handshakes;
-    private long _http1;
+    private long _extra;
+
+    /// <summary>The value of <see cref="_extra"/> at the last check that found room, or the lowest one since.</summary>
+    private long _extraThatFit;
 
     public bool HasTls { get; set; }
 
     /// <summary>The number of connections that fit now, including the open ones; at least <c>Least</c>.</summary>
     public long Capacity => Math.Max(Least, CapacityBeside(Volatile.Read(ref _streams), Volatile.Read(ref _handshakes)));
+
+    /// <summary>
+    /// Whether connections have grown faster than the <see cref="ConnectionShedder"/> could close them. That can happen because a
+    /// closed connection frees its memory only after the thread pool has served all others that have input. A shortage with
+    /// another cause does not count, because the shedder chooses its victims more fairly.
+    /// </summary>
+    public bool IsOverrun => Volatile.Read(ref _extra) - Volatile.Read(ref _extraThatFit) > MaxDeficit
+        && _plan.ClientRoom < -MaxDeficit && _plan.SizeOf(HeapConsumer.Connections) > HeapPlan.LeastClientBytes;
 
     public long HeapOfOne => HasTls ? TlsHeap : PlainHeap;
 
@@ -55,7 +72,7 @@ internal sealed class ConnectionCapacity(HeapPlan plan)
     /// <param name="open">Returns the number of connections.</param>
     public void Join(HeapPlan plan, Func<long> open)
     {
-        plan.Register(HeapConsumer.Connections, () => (open() * HeapOfOne) + (_http1 * Http1Extra));
+        plan.Register(HeapConsumer.Connections, () => (open() * HeapOfOne) + Volatile.Read(ref _extra));
         plan.StreamBytes = () => Volatile.Read(ref _streams);
         plan.NativeBytes = () => HasTls ? (open() * (TlsTotal - TlsHeap)) + Volatile.Read(ref _native) : 0;
         _plan = plan;
@@ -89,19 +106,20 @@ internal sealed class ConnectionCapacity(HeapPlan plan)
     /// </summary>
     public void AddHandshakes(int count) => Interlocked.Add(ref _handshakes, count);
 
-    /// <summary>
-    /// Changes the number of HTTP/1.1 connections. Each is charged extra for Kestrel's state and for the one call or watch that
-    /// it can have at a time.
-    /// </summary>
-    public void AddHttp1(int count, ConnectionHeapBytes? footprint = null)
+    /// <summary>Changes the total of all <see cref="ExtraConnectionMemory"/>.</summary>
+    public void AddExtra(long bytes)
     {
-        Interlocked.Add(ref _http1, count);
-        footprint?.Add(count * Http1Extra);
+        long extra = Interlocked.Add(ref _extra, bytes);
+        if (extra / ExtraPerCheck > (extra - bytes) / ExtraPerCheck)
+        {
+            Volatile.Write(ref _extraThatFit, _plan.ClientRoom >= 0 ? extra : Math.Min(_extraThatFit, extra));
+            _plan.FitClients();
+        }
     }
 
     private long CapacityBeside(long streams, long handshakes)
     {
-        long heap = streams + (Volatile.Read(ref _http1) * Http1Extra);
+        long heap = streams + Volatile.Read(ref _extra);
         long total = heap + Volatile.Read(ref _native) + (handshakes * HandshakeExtra);
         return HasTls ? Math.Min((Room - heap) / TlsHeap, (_plan.ContainerRoom - total) / TlsTotal)
             : (Room - heap) / PlainHeap;

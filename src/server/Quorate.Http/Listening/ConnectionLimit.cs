@@ -50,6 +50,9 @@ internal sealed class ConnectionLimit(string kind, ConnectionCapacity memory, lo
     /// </summary>
     public long Most => Math.Min(most, memory.Capacity);
 
+    /// <summary>Whether memory would not suffice for twice the open connections.</summary>
+    public bool IsCrowded => 2 * Open > memory.Capacity;
+
     public ConnectionCapacity Memory => memory;
 
     /// <summary>
@@ -110,6 +113,18 @@ internal sealed class ConnectionLimit(string kind, ConnectionCapacity memory, lo
         }
 
         return fits;
+    }
+
+    /// <summary>Returns whether a connection that has just grown must close itself, and logs that.</summary>
+    public bool CheckOverrun()
+    {
+        bool isOverrun = memory.IsOverrun;
+        if (isOverrun)
+        {
+            Warn("the buffers of connections fill their memory; those that grow are closed");
+        }
+
+        return isOverrun;
     }
 
     /// <summary>

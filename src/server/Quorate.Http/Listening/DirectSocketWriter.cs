@@ -120,9 +120,10 @@ internal sealed class DirectSocketWriter(Socket socket, Action abort) : PipeWrit
     {
         try
         {
-            while (UnflushedBytes > 0)
+            while (_end - _start is > 0 and int count)
             {
-                Remove(await socket.SendAsync(_buffer.AsMemory(_start, _end - _start), cancellation).ConfigureAwait(false));
+                await socket.SendAllAsync(_buffer.AsMemory(_start, count), cancellation).ConfigureAwait(false);
+                Remove(count);
             }
         }
         catch (Exception error) when (error is SocketException or ObjectDisposedException or OperationCanceledException)

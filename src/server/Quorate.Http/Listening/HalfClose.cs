@@ -1,7 +1,6 @@
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
-using Quorate.Fairness;
 
 namespace Quorate.Http.Listening;
 
@@ -15,6 +14,9 @@ internal sealed class HalfClose
 {
     /// <summary>How long a half-closed connection may stay, in Kestrel's heartbeats of a second.</summary>
     public const int MaxHeartbeats = 30;
+
+    /// <summary>The measured memory of Kestrel's state for a connection, and of the one call or watch that it can have.</summary>
+    public const long Http1Bytes = 11 << 10;
 
     private readonly CancellationTokenSource _disconnected = new();
     private readonly ConnectionContext _connection;
@@ -31,9 +33,8 @@ internal sealed class HalfClose
         var state = new HalfClose(connection);
         connection.Features.Set(state);
         connection.ConnectionClosed = state._disconnected.Token;
-        ConnectionCapacity? memory = connection.Features.Get<ConnectionLimit>()?.Memory;
-        ConnectionHeapBytes? footprint = connection.Features.Get<ConnectionHeapBytes>();
-        memory?.AddHttp1(1, footprint);
+        using var memory = new ExtraConnectionMemory(connection);
+        memory.Set(Http1Bytes);
         try
         {
             using CancellationTokenRegistration ending = state._inputEnded.Register(state.Linger);
@@ -42,7 +43,6 @@ internal sealed class HalfClose
         finally
         {
             state._countedIn?.Leave();
-            memory?.AddHttp1(-1, footprint);
         }
     }
 

@@ -14,6 +14,7 @@ internal sealed class SocketConnectionContext : ConnectionContext
     public SocketConnectionContext(Socket socket)
     {
         Socket = socket;
+        socket.Blocking = false;
         LocalEndPoint = socket.LocalEndPoint;
         RemoteEndPoint = BoundSockets.Plain(socket.RemoteEndPoint);
         ConnectionClosed = _closed.Token;
@@ -25,7 +26,7 @@ internal sealed class SocketConnectionContext : ConnectionContext
 
     public override IFeatureCollection Features { get; } = new FeatureCollection();
 
-    public override IDictionary<object, object?> Items { get; set; } = new Dictionary<object, object?>();
+    public override IDictionary<object, object?> Items { get => field ??= new Dictionary<object, object?>(); set; }
 
     public override IDuplexPipe Transport
     {

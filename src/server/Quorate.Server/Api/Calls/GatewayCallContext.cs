@@ -23,7 +23,7 @@ internal sealed class GatewayCallContext : ClientCall
 
     public GatewayCallContext(HttpContext http, IMethod method, ConnectionCallMemory charges, TimeSpan? timeout,
         CancellationToken cancellation)
-        : base(new CallMemory(charges), timeout)
+        : base(new CallMemory(charges, isShort: method.Type == MethodType.Unary), timeout)
     {
         _http = http;
         (http.Request.BodyReader as RequestBody)?.Stream.Call = this;

@@ -75,6 +75,16 @@ internal sealed class Growth(SmallCluster cluster, Random random) : IDisposable
         return calls.Kv.TxnAsync(txn).ResponseAsync;
     }
 
+    /// <summary>Returns a request whose headers fill the HPACK table, and the beginning of a frame of an unknown type.</summary>
+    private static byte[] FramesThatTakeMemory(int incompleteBytes)
+    {
+        byte[] getRoot = [0x82, 0x86, 0x84], indexedUserAgent = [0x7a, 100, .. Enumerable.Repeat((byte)'a', 100)];
+        byte[] block = [.. getRoot, .. Enumerable.Repeat(indexedUserAgent, 28).SelectMany(field => field)];
+        byte[] headers = [0, (byte)(block.Length >> 8), (byte)block.Length, 1, 5, 0, 0, 0, 1, .. block];
+        byte[] unknown = [0, 0x40, 0, 0xee, 0, 0, 0, 0, 0, .. new byte[incompleteBytes]];
+        return [.. headers, .. unknown.Take(incompleteBytes)];
+    }
+
     private int Choose(params int[] options)
     {
         Choices.Add(options[random.Next(options.Length)]);
@@ -195,6 +205,13 @@ internal sealed class Growth(SmallCluster cluster, Random random) : IDisposable
         }
 
         Choices.Add(_clients.Count);
+        byte[] frames = FramesThatTakeMemory(incompleteBytes: Choose(0, 16_000));
+        foreach (Socket socket in _clients.OfType<Socket>().Take(Choose(0, _clients.Count)))
+        {
+            // The member may have closed the connection.
+            socket.Send(frames, SocketFlags.None, out _);
+        }
+
         await PutAsync(1000);
     }
 
