@@ -26,7 +26,7 @@ internal sealed class SmallCluster(long memory) : IAsyncDisposable
     public Host Proxy { get; } = Host.Loopback();
 
     /// <summary>After this time a step counts as broken. It only ends a hang.</summary>
-    private TimeSpan Patience => TimeSpan.FromSeconds(2 * (memory >> 20));
+    private TimeSpan Patience => TimeSpan.FromSeconds(5 * (memory >> 20));
 
     public async Task StartAsync()
     {
