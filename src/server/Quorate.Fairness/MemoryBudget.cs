@@ -37,12 +37,12 @@ internal sealed class MemoryBudget
     }
 
     /// <param name="limit">Returns the current limit in bytes.</param>
-    /// <param name="shortCallRoom">Returns the bytes that the heap has for short calls; null for the whole limit.</param>
+    /// <param name="shortCallRoom">Returns the bytes that the heap has for short calls; null for half of the limit.</param>
     public MemoryBudget(Func<long> limit, TimeProvider time, Func<long>? shortCallRoom = null)
     {
         (_limit, Time) = (limit, time);
         Calls = new MemoryPool(limit, time);
-        ShortCalls = new ShortCallLimit(Calls, shortCallRoom ?? limit);
+        ShortCalls = new ShortCallLimit(Calls, shortCallRoom ?? (() => limit() / 2));
         Queues = new MemoryPool(() => QueueLimit, time);
         Admission = new AdmissionQueue(() => QueueLimit, time);
     }

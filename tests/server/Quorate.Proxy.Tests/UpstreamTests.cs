@@ -37,6 +37,30 @@ public sealed class UpstreamTests
         Assert.Equal((1, LeaderHealth.NoLeader.Status), (responses.Count, error.Status));
     }
 
+    [Fact]
+    public async Task Writes_beyond_the_memory_wait_until_earlier_ones_end_even_with_an_error()
+    {
+        await using FakeServer member = await FakeServer.StartAsync();
+        await using var client = new EtcdClient(member.Endpoint);
+        var upstream = new Upstream(client, new Accounts(96 << 10));
+        TaskCompletionSource<string>[] responses = [new(), new(), new(), new(), new()];
+        int forwarded = 0;
+
+        Task<string>[] calls = [.. responses.Select(response => upstream.CallAsync(new PlainCall(), (_, _) =>
+        {
+            Interlocked.Increment(ref forwarded);
+            return new AsyncUnaryCall<string>(response.Task, Task.FromResult(Metadata.Empty), () => default, () => [], () => { });
+        }))];
+        await Eventually.HoldsAsync(() => forwarded >= 2);
+        responses[0].SetException(new RpcException(new Status(StatusCode.InvalidArgument, "wrong")));
+        await Assert.ThrowsAsync<RpcException>(() => calls[0]);
+        await Eventually.HoldsAsync(() => forwarded >= 3);
+
+        Assert.Equal(3, forwarded);
+        Array.ForEach(responses[1..], response => response.SetResult("done"));
+        Assert.Equal(["done", "done", "done", "done"], await Task.WhenAll(calls[1..]));
+    }
+
     /// <summary>Refuses the first stream, and ends each later one after a response.</summary>
     private sealed class LeaderlessElection : Election.ElectionBase
     {
