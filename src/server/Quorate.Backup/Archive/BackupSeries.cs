@@ -127,8 +127,8 @@ internal sealed class BackupSeries
     }
 
     /// <inheritdoc cref="RecordFile.Read"/>
-    public IEnumerable<Record> Read(string name, bool needsAccounts = true) =>
-        RecordFile.Read(Open(name), PathOf(name), needsAccounts);
+    public IEnumerable<Record> Read(string name, bool needsData = true) =>
+        RecordFile.Read(Open(name), PathOf(name), needsData);
 
     /// <summary>Reads segments in their order. The records of each must be enumerated once, before the next is taken.</summary>
     public IEnumerable<(Segment Segment, IEnumerable<Record> Records)> Read(IReadOnlyList<Segment> segments)
@@ -164,17 +164,17 @@ internal sealed class BackupSeries
     /// Returns the record that describes a base snapshot, with the time at which the snapshot was begun; null if its info file is
     /// missing or damaged.
     /// </summary>
-    public Record? ReadInfo(BaseSnapshotName file, bool needsAccounts = false) =>
-        TryRead(file.InfoName, record => record.Base is not null, needsAccounts);
+    public Record? ReadInfo(BaseSnapshotName file, bool needsData = false) =>
+        TryRead(file.InfoName, record => record.Base is not null, needsData);
 
     /// <summary>
     /// Returns the last record of a file that <c>isWanted</c> accepts; null if there is none, or the file is missing or damaged.
     /// </summary>
-    public Record? TryRead(string name, Func<Record, bool> isWanted, bool needsAccounts = false)
+    public Record? TryRead(string name, Func<Record, bool> isWanted, bool needsData = false)
     {
         try
         {
-            return Read(name, needsAccounts).LastOrDefault(isWanted);
+            return Read(name, needsData).LastOrDefault(isWanted);
         }
         catch (DamagedBackupException)
         {
@@ -192,7 +192,7 @@ internal sealed class BackupSeries
             return ReadOldEnd();
         }
 
-        return Read(last.Name, needsAccounts: false).LastOrDefault() is { Position: { } position } record
+        return Read(last.Name, needsData: false).LastOrDefault() is { Position: { } position } record
             ? (position, BackupTime.Of(record))
             : throw new DamagedBackupException(PathOf(last.Name), "its last record is not a position");
     }

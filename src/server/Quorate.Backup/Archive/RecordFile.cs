@@ -10,8 +10,8 @@ namespace Quorate.Backup.Archive;
 internal static class RecordFile
 {
     /// <summary>
-    /// A record above this size in bytes is read by <c>AccountSkippingReader</c>, which skips its users and roles, if the caller
-    /// does not need them. A smaller record is quicker to parse whole.
+    /// A record above this size in bytes is read by <c>RecordOutlineReader</c> if the caller does not need the cluster's data.
+    /// A smaller record is quicker to parse whole.
     /// </summary>
     private const int LargeRecord = 1 << 16;
 
@@ -53,17 +53,16 @@ internal static class RecordFile
     /// Reads all records, one at a time, and disposes the file. The checksum is compared only after the last record, so the
     /// caller must not rely on any record before the enumeration has ended.
     /// </summary>
-    /// <param name="needsAccounts">
-    /// Whether the caller needs users and roles. If false, <see cref="AccountSkippingReader"/> leaves them out of large records.
+    /// <param name="needsData">
+    /// Whether the caller needs changes, users and roles. If false, large records have empty placeholders for them.
     /// </param>
     /// <exception cref="DamagedBackupException">The file is not what was written.</exception>
     /// <exception cref="BackupException">
     /// The file is intact, but has a kind of record that this version does not know.
     /// </exception>
-    public static IEnumerable<Record> Read(Stream file, string path, bool needsAccounts = true)
+    public static IEnumerable<Record> Read(Stream file, string path, bool needsData = true)
     {
         using var content = new HashCheckingStream(file, path);
-        using var outlines = new MemoryStream();
         var buffer = new byte[1024];
         if (!Fill(content, ref buffer, FirstLine.Length) || !buffer.AsSpan().StartsWith(FirstLine))
         {
@@ -76,8 +75,7 @@ internal static class RecordFile
             int size = count == sizeof(int) ? BinaryPrimitives.ReadInt32LittleEndian(buffer) : -1;
             Record record = size switch
             {
-                > LargeRecord when !needsAccounts =>
-                    AccountSkippingReader.Read(content, size, outlines) is { } outline ? Parse(outline) : null,
+                > LargeRecord when !needsData => RecordOutlineReader.Read(content, size) is { } outline ? Parse(outline) : null,
                 >= 0 when Fill(content, ref buffer, size) => Parse(buffer.AsSpan(0, size)),
                 _ => null,
             } ?? throw new DamagedBackupException(path, "it contains an invalid record");

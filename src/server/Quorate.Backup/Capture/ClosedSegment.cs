@@ -33,7 +33,7 @@ internal sealed record ClosedSegment(Segment Segment, Position End, long Changes
         try
         {
             if (isRetry && StoredFileNames.TryOpen(store, name) is { } stored
-                && End.Equals(RecordFile.Read(stored, store.PathOf(name), needsAccounts: false).LastOrDefault()?.Position))
+                && End.Equals(RecordFile.Read(stored, store.PathOf(name), needsData: false).LastOrDefault()?.Position))
             {
                 return;
             }

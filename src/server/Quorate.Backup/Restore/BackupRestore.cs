@@ -84,7 +84,7 @@ internal static class BackupRestore
             start = BaseSnapshotPicker.Copy(point, chosen, file, notes, progress);
         }
 
-        var metadata = new MetadataReplay(point, series.ReadInfo(start, needsAccounts: true));
+        var metadata = new MetadataReplay(point, series.ReadInfo(start, needsData: true));
         long? time;
         long lastRow;
 

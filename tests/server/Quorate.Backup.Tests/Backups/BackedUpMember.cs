@@ -188,7 +188,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
     private bool HasCopiedAccounts(BackupSeries history, Position end)
     {
         AuthAndMembers read = history.Segments.Reverse()
-            .Select(segment => history.TryRead(segment.Name, record => record.AuthAndMembers is not null, needsAccounts: true))
+            .Select(segment => history.TryRead(segment.Name, record => record.AuthAndMembers is not null, needsData: true))
             .First(record => record is not null)!.AuthAndMembers;
         bool hasCopied = AuthAndMembersText.AccountsDigest(read) == end.AccountsDigest;
 

@@ -7,8 +7,8 @@ using Record = Quorate.Backup.Archive.Records.Record;
 
 namespace Quorate.Backup.Tests.Backups;
 
-/// <summary>Users and roles pass through a running backup without being in its memory.</summary>
-public sealed class LargeAccountsTests
+/// <summary>Large records are written and skipped without being in memory.</summary>
+public sealed class LargeRecordTests
 {
     private readonly AuthAndMembers _description = new() { Lines = { Enumerable.Repeat(new string('n', 100), 20_000) } };
 
@@ -25,21 +25,21 @@ public sealed class LargeAccountsTests
     }
 
     [Fact]
-    public void Skipping_users_and_roles_makes_no_further_copies_of_large_changes()
+    public void The_position_after_a_large_deletion_is_read_without_memory_for_its_events()
     {
-        var change = new Event { Kv = new() { Key = ByteString.CopyFrom(1), Value = ByteString.CopyFrom(new byte[1 << 20]) } };
-        var record = new Record { Changes = new() { Events = { change } } };
+        var change = new Event { Kv = new() { Key = ByteString.CopyFrom(1), ModRevision = 7 } };
         using var file = new MemoryStream();
         file.Write("quorate backup 1\n"u8);
-        Enumerable.Range(0, 20).ToList().ForEach(_ => RecordFile.Append(file, record));
+        RecordFile.Append(file, new Record { Changes = new() { Events = { Enumerable.Repeat(change, 200_000) } } });
+        RecordFile.Append(file, new Record { Position = new() { Revision = 7 } });
         file.Write(SHA256.HashData(file.ToArray()));
         file.Position = 0;
         long before = GC.GetAllocatedBytesForCurrentThread();
 
-        int intact = RecordFile.Read(file, "segment", needsAccounts: false).Count(record.Equals);
+        Record last = RecordFile.Read(file, "segment", needsData: false).Last();
 
-        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 30 << 20);
-        Assert.Equal(20, intact);
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 2 << 20);
+        Assert.Equal(7, last.Position.Revision);
     }
 
     [Theory]
@@ -52,11 +52,11 @@ public sealed class LargeAccountsTests
         using MemoryStream file = new([.. whole, 1, 2, 3]), cut = new(whole[..^100]);
         long before = GC.GetAllocatedBytesForCurrentThread();
 
-        byte[]? outline = AccountSkippingReader.Read(file, whole.Length, new())?.ToArray();
+        byte[]? outline = RecordOutlineReader.Read(file, whole.Length);
 
         Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, 100_000);
         Assert.Equal((With(new()), whole.Length), (Record.Parser.ParseFrom(outline), (int)file.Position));
-        Assert.Null(AccountSkippingReader.Read(cut, whole.Length, new()));
+        Assert.Null(RecordOutlineReader.Read(cut, whole.Length));
 
         Record With(AuthAndMembers lines) => new BackupTime(1L << 40, 7).Mark(kind switch
         {

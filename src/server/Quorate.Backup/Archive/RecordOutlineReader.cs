@@ -1,31 +1,32 @@
 using Google.Protobuf;
 using Quorate.Backup.Archive.Records;
+using Quorate.Protocol.KeyValues;
 using static Google.Protobuf.WireFormat;
 
 namespace Quorate.Backup.Archive;
 
 /// <summary>
-/// Reads an encoded record, and skips the users and roles in it. Those may be as large as a member's memory allows, and a running
-/// backup reads its own files only for their times and positions.
+/// Reads an encoded record, and skips the cluster's data in it: changes, users and roles. Parsing those can take most of a small
+/// container's memory, whereas a running backup and a listing read the files only for their times and positions.
 /// </summary>
-internal sealed class AccountSkippingReader(Stream file)
+internal sealed class RecordOutlineReader(Stream file)
 {
+    // The smallest contents that RecordFile accepts as valid.
     private static readonly byte[] s_noAccounts = new Accounts { Description = new() }.ToByteArray();
+    private static readonly byte[] s_noChanges = new Changes { Events = { new Event { Kv = new() } } }.ToByteArray();
 
     private readonly byte[] _part = new byte[1 << 14];
     private long _position;
 
     /// <summary>
-    /// Reads the next <c>size</c> bytes of a file as a record, and returns it encoded again without its users and roles. Returns
+    /// Reads the next <c>size</c> bytes of a file as a record, and returns it encoded again without the cluster's data. Returns
     /// null if the record is malformed or cut short.
     /// </summary>
-    /// <param name="buffer">Holds the result. Reusing it avoids megabytes of garbage for each large record of changes.</param>
-    public static ArraySegment<byte>? Read(Stream file, int size, MemoryStream buffer)
+    public static byte[]? Read(Stream file, int size)
     {
-        buffer.SetLength(0);
         try
         {
-            return new AccountSkippingReader(file).CopyMessage(size, buffer, isBase: false);
+            return new RecordOutlineReader(file).CopyMessage(size, isBase: false);
         }
         catch (Exception error) when (error is EndOfStreamException or FormatException)
         {
@@ -33,8 +34,9 @@ internal sealed class AccountSkippingReader(Stream file)
         }
     }
 
-    private ArraySegment<byte> CopyMessage(long size, MemoryStream message, bool isBase)
+    private byte[] CopyMessage(long size, bool isBase)
     {
+        using var message = new MemoryStream();
         using var output = new CodedOutputStream(message, leaveOpen: true);
         long end = _position + size;
         while (_position < end)
@@ -70,11 +72,11 @@ internal sealed class AccountSkippingReader(Stream file)
         }
 
         output.Flush();
-        return _position == end ? new(message.GetBuffer(), 0, (int)message.Length) : throw new FormatException();
+        return _position == end ? message.ToArray() : throw new FormatException();
     }
 
     /// <summary>
-    /// Reads a field that may contain users and roles, and returns the bytes that replace it. For any other field, it reads
+    /// Reads a field that may contain the cluster's data, and returns the bytes that replace it. For any other field, it reads
     /// nothing and returns null.
     /// </summary>
     private byte[]? ReadSubstitute(int number, long length, bool isBase)
@@ -82,7 +84,10 @@ internal sealed class AccountSkippingReader(Stream file)
         switch (isBase, number)
         {
             case (false, Record.BaseFieldNumber):
-                return [.. CopyMessage(length, new MemoryStream(), isBase: true)];
+                return CopyMessage(length, isBase: true);
+            case (false, Record.ChangesFieldNumber):
+                CopyBytes(length, Stream.Null);
+                return s_noChanges;
             case (false, Record.AccountsFieldNumber):
                 CopyBytes(length, Stream.Null);
                 return s_noAccounts;
