@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Quorate.Client;
@@ -23,18 +22,13 @@ namespace Quorate.Proxy.Api;
 /// <param name="mayRelay">Whether responses may pass through as bytes, because nothing in them is changed or checked.</param>
 internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRelay = false, WideWindowConnectionPool? wide = null)
 {
-    /// <summary>
-    /// One write of each method is forwarded at a time for this many bytes of the budget, and the others wait. The buffers of a
-    /// call to a member take several times the memory of a call that waits.
-    /// </summary>
-    private const int BudgetPerWrite = 48 << 10;
+    /// <summary>The bytes of the budget for which the <see cref="ForwardedWriteLimit"/> gets a place of each kind.</summary>
+    private const int BudgetPerWrite = 64 << 10;
 
     private static readonly string[] s_forwarded = ["token", "authorization", "hasleader", "client-api-version"];
 
     private readonly ReadOnlyMemory<byte> _prefix = client.FullKey("").Wire.Memory;
-
-    /// <summary>The free places for writes, by method, so that slow ones such as logins do not hold up the others.</summary>
-    private readonly ConcurrentDictionary<string, SemaphoreSlim> _writes = [];
+    private readonly ForwardedWriteLimit _writes = new((int)Math.Max(1, accounts.Budget.Limit / BudgetPerWrite));
 
     public EtcdClient Client => client;
 
@@ -47,26 +41,17 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         bool isRead = false)
     {
         var grpc = context as GrpcCall;
-        SemaphoreSlim? places = null;
         if (grpc is not null && (isRead || ReturnsPairs(grpc.Request)))
         {
             await grpc.AdmitAsync(ResponseMemory.Window).ConfigureAwait(false);
         }
         else if (grpc is not { Stream.Head.IsLasting: true })
         {
-            places = _writes.GetOrAdd(context.Method,
-                static (_, budget) => new SemaphoreSlim((int)Math.Max(1, budget.Limit / BudgetPerWrite)), accounts.Budget);
-            await places.WaitAsync(context.CancellationToken).ConfigureAwait(false);
+            return await _writes.RunAsync(AccountOf(context), () => ForwardAsync(context, call, isRead),
+                context.CancellationToken).ConfigureAwait(false);
         }
 
-        try
-        {
-            return await ForwardAsync(context, call, isRead).ConfigureAwait(false);
-        }
-        finally
-        {
-            places?.Release();
-        }
+        return await ForwardAsync(context, call, isRead).ConfigureAwait(false);
     }
 
     private async Task<T> ForwardAsync<T>(ServerCallContext context, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call,
