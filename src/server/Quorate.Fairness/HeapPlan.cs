@@ -45,7 +45,16 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// </summary>
     private const int HistoryDivisor = 6;
 
+    /// <summary>
+    /// While this many bytes are free, requests use the figures of the last <see cref="FitClients"/>, because adding up counters
+    /// that other threads keep changing is slow. The figures are about one tick or batch of changes old. The alarm and the check
+    /// of large writes always use current figures, and so does everything else when there is less room.
+    /// </summary>
+    private const long AmpleRoom = 256 * MiB;
+
     private readonly Func<long>?[] _sizes = new Func<long>?[(int)HeapConsumer.Events + 1];
+    private readonly long[] _recentLimits = new long[(int)HeapConsumer.Events + 1];
+    private volatile bool _hasAmpleRoom;
 
     public long Heap => heap?.Invoke() ?? ProcessMemory.Heap;
 
@@ -118,6 +127,8 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// <summary>The share of <see cref="ClusterLimit"/> that the data takes.</summary>
     public double Fullness => (double)DataBytes / ClusterLimit;
 
+    public bool IsFull => !_hasAmpleRoom && Fullness >= 1;
+
     /// <summary>The most bytes of rows for which every voter has room while it applies one log entry.</summary>
     public long LargestWrite => UsualWrite + (Math.Max(0, ClusterLimit - DataBytes) / WriteCopies);
 
@@ -156,11 +167,17 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     public void Register(HeapConsumer part, Func<long> size) => _sizes[(int)part] = size;
 
     /// <summary>
-    /// Resizes the budget for calls, and closes client connections if they no longer fit into the heap. It is called at each tick
-    /// of the member, and between ticks as the data or the connections grow.
+    /// Computes the limits again, and closes client connections if they no longer fit into the heap. It is called at each tick of
+    /// the member, and between ticks as the data or the connections grow.
     /// </summary>
     public void FitClients()
     {
+        for (HeapConsumer part = HeapConsumer.Batches; part <= HeapConsumer.Events; part++)
+        {
+            _recentLimits[(int)part] = CurrentLimitOf(part);
+        }
+
+        _hasAmpleRoom = Math.Min(RoomFor(HeapConsumer.Events), ClusterLimit - DataBytes) - LoadingBytes >= AmpleRoom;
         ResizeBudget();
         if (ClientRoom < 0)
         {
@@ -178,7 +195,10 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// that lets them make progress, or a maximum beyond which more is not useful. Throws for the data and for watchers, which
     /// have no limit of their own.
     /// </summary>
-    public long LimitOf(HeapConsumer part) => part switch
+    public long LimitOf(HeapConsumer part) =>
+        _hasAmpleRoom && part >= HeapConsumer.Batches ? _recentLimits[(int)part] : CurrentLimitOf(part);
+
+    private long CurrentLimitOf(HeapConsumer part) => part switch
     {
         HeapConsumer.Tokens => Between(2 * MiB, (RoomFor(part) - ClientBytes) / 3, BufferHeap / 8),
 

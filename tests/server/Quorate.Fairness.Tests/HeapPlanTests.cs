@@ -111,6 +111,22 @@ public sealed class HeapPlanTests
             .Select(_ => new CallMemory(accounts.Create().StartCharges(), isShort)).Where(call => call.TryCharge(bytes))];
     }
 
+    [Theory]
+    [InlineData(768, 768, true)]
+    [InlineData(768, 57, false)]
+    [InlineData(96, 768, false)]
+    public void Growth_may_go_unnoticed_until_the_next_tick_only_if_all_voters_have_ample_room(long heap, long peer, bool isAmple)
+    {
+        var plan = new HeapPlan(() => heap * MiB) { PeerLimit = peer * MiB };
+        plan.FitClients();
+
+        plan.Register(HeapConsumer.Keys, () => plan.DataLimit);
+        (bool wasFull, long log) = (plan.IsFull, plan.LimitOf(HeapConsumer.Log));
+        plan.FitClients();
+
+        Assert.Equal((!isAmple, true, isAmple), (wasFull, plan.IsFull, plan.LimitOf(HeapConsumer.Log) < log));
+    }
+
     private static long Hold(HeapPlan plan, HeapConsumer part, long bytes)
     {
         plan.Register(part, () => bytes);

@@ -39,7 +39,7 @@ internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore au
         request is not { AuthUserAdd: null, AuthUserGrantRole: null, AuthRoleAdd: null, AuthRoleGrantPermission: null }
         || request.AuthUserChangePassword?.HashedPassword.Length > HashLength;
 
-    public bool Refuses(InternalRaftRequest request) => (alarms.HasNoMemory || heap.Fullness >= 1) && AddsData(request);
+    public bool Refuses(InternalRaftRequest request) => (alarms.HasNoMemory || heap.IsFull) && AddsData(request);
 
     /// <summary>
     /// Counts a request that <see cref="AddsToAccounts"/> until the result is disposed. It throws if the requests that are

@@ -43,8 +43,8 @@ internal sealed class MemoryAlarm(MemberContext local, ReplicatedState stores, P
     /// </summary>
     public void Tick()
     {
-        MakeRoomForData();
         (ulong smallest, _heap.PeerLimit) = local.PeerReports.SmallestVoter;
+        MakeRoomForData();
         double fullness = _heap.Fullness;
         if (fullness >= WarningShare || _hasWarned)
         {
