@@ -233,16 +233,20 @@ internal sealed class Http2Connection
 
     private void SendSettings()
     {
-        ReadOnlySpan<(Http2Setting, uint)> settings =
+        List<(Http2Setting, uint)> settings =
         [
             (Http2Setting.MaxConcurrentStreams, (uint)Server.Limits.MaxStreams),
             (Http2Setting.InitialWindowSize, (uint)_windows.InitialWindow),
             (Http2Setting.MaxHeaderListSize, HpackDecoder.MaxListSize),
-            (Http2Setting.HeaderTableSize, HpackDecoder.SmallTableSize),
         ];
+        if (Server.NextShare < HpackDecoder.MaxBytes)
+        {
+            settings.Add((Http2Setting.HeaderTableSize, HpackDecoder.SmallTableSize));
+        }
+
         lock (_gate)
         {
-            _writer.WriteSettings(Server.NextShare < HpackDecoder.MaxBytes ? settings : settings[..^1]);
+            _writer.WriteSettings([.. settings]);
             _writer.WriteWindowUpdate(0, _windows.ConnectionWindow - ResponseScheduler.DefaultWindow);
         }
 

@@ -172,7 +172,7 @@ internal sealed class MemberLoop : Worker
 
     private void HandleMessages()
     {
-        for (int count = 0; count < MaxMessagesInStep && _inbox.TakeMessage() is { } message; count++)
+        for (int count = 0; count < MaxMessagesInStep && _inbox.TryDequeueMessage() is { } message; count++)
         {
             if (message.Type == MessageType.Prop)
             {

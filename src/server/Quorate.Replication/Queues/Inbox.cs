@@ -118,7 +118,7 @@ internal sealed class Inbox
     }
 
     /// <summary>Removes and returns the oldest message; null if there is none.</summary>
-    public Message? TakeMessage()
+    public Message? TryDequeueMessage()
     {
         if (_messages.TryDequeue(out Message? message))
         {
