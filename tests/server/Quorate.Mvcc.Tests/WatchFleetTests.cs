@@ -129,6 +129,26 @@ public sealed class WatchFleetTests : IDisposable
             .SequenceEqual(Read(stream).SelectMany(output => output.Events).Select(each => int.Parse(each.Change.Key, null)))));
     }
 
+    [Theory]
+    [InlineData(1, 20_000)]
+    [InlineData(2, 3999)]
+    public void The_read_of_a_large_revision_stops_once_all_its_watchers_have_ended(int ended, int collected)
+    {
+        Fill(20_000);
+        _store.Keyspace.DeleteRange(new DeleteRangeRequest { Key = Bytes("0"), RangeEnd = Bytes(":") });
+        var all = new WatchCreateRequest { Key = Bytes("0"), RangeEnd = Bytes(":"), StartRevision = _store.Keyspace.Revision };
+        using WatchStream stream = Open();
+        stream.Create(all);
+        stream.Create(all);
+        List<Watcher> watchers = [.. stream.Watchers];
+        using var batch = new CatchUpBatch(watchers, maxBytes: 1 << 20);
+
+        watchers[..ended].ForEach(watcher => stream.Cancel(watcher.Id));
+        batch.Read(_store.Watches, new Accounts(1 << 30).Create(), shortfall: null);
+
+        Assert.Equal(collected, batch.EventsOf(watchers[1])?.Count);
+    }
+
     private static IEnumerable<WatchOutput> Read(WatchStream stream)
     {
         while (stream.TryRead() is { } output)

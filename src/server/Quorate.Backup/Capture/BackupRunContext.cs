@@ -9,6 +9,8 @@ internal sealed record BackupRunContext(IBackupStore Store, BackupRunOptions Opt
 
     public SegmentQueue Queue => field ??= new(Store, Options, Report, Retention);
 
+    public SilenceTimeout Silence { get; } = new();
+
     public JobBackoff Bases { get; } = new("snapshot", "take a base snapshot");
 
     public JobBackoff Accounts { get; } = new("snapshot", "copy users and roles");

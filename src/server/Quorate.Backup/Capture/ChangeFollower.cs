@@ -20,11 +20,6 @@ internal sealed class ChangeFollower(BackupRunContext run, SourceMember source, 
 
     private const long LongestQuiet = 60_000;
 
-    /// <summary>
-    /// If the cluster is ahead and the member sends no changes for this long, the backup moves to another member.
-    /// </summary>
-    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
-
     /// <summary>The time limit for the final requests to the cluster when the backup is stopped.</summary>
     private static readonly TimeSpan s_shutdownTimeout = TimeSpan.FromSeconds(3);
 
@@ -114,6 +109,7 @@ internal sealed class ChangeFollower(BackupRunContext run, SourceMember source, 
             BackupTime now = run.Clock.Now;
             writer.Add(news, !response.Fragment, now, backlog.NotBefore(news[0].Kv.ModRevision, now));
             backlog.Receive(writer.Revision);
+            run.Silence.Reset();
             _metadata.Note(news);
         }
     }
@@ -185,7 +181,7 @@ internal sealed class ChangeFollower(BackupRunContext run, SourceMember source, 
 
         writer.Position.Term = head.RaftTerm;
         backlog.Check(asked, head.Revision, writer.Revision);
-        if (backlog.FruitlessChecks * run.Options.Tick > s_patience)
+        if (run.Silence.TryExpire(backlog.FruitlessChecks * run.Options.Tick))
         {
             throw Lost($"the member reports no changes after revision {writer.Revision}, and the cluster is at {head.Revision}");
         }

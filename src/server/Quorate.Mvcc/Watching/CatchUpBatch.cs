@@ -221,6 +221,11 @@ internal sealed class CatchUpBatch : IDisposable
             }
 
             (earlierSize, last, rows) = (main == last ? earlierSize : size, main, rows + 1);
+            if (rows % MaxRows == 0)
+            {
+                ThrowIfAbandoned();
+            }
+
             RowParts parts = RowCodec.Decode(row);
             if (parts.Key.Length == 0)
             {
@@ -265,6 +270,18 @@ internal sealed class CatchUpBatch : IDisposable
         pages?.RemoveRevision(last);
         Through = last - 1;
         return (earlierSize > 0 ? earlierSize : size, bytes);
+    }
+
+    /// <summary>
+    /// Stops the read if all its watchers have ended. A revision can have millions of rows, and a client that gives up and
+    /// retries would otherwise occupy one thread after another. This needs no lock, because both conditions are final.
+    /// </summary>
+    private void ThrowIfAbandoned()
+    {
+        if (Watchers.All(each => each.Watcher.State == WatcherState.Ended || each.Watcher.Stream.Queue.IsClosed))
+        {
+            throw new OperationCanceledException();
+        }
     }
 
     /// <summary>The watchers of one route, and the events that were found for them.</summary>

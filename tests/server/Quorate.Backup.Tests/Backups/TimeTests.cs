@@ -64,6 +64,17 @@ public sealed class TimeTests
     }
 
     [Fact]
+    public void Each_silent_member_gets_twice_the_time_of_the_last_until_changes_arrive()
+    {
+        var timeout = new SilenceTimeout();
+        int SecondsWaited() => Enumerable.Range(1, 9999).TakeWhile(at => !timeout.TryExpire(TimeSpan.FromSeconds(at))).Count();
+
+        Assert.Equal([30, 60, 120, 240, 480, 960, 960], Enumerable.Range(0, 7).Select(_ => SecondsWaited()).ToList());
+        timeout.Reset();
+        Assert.Equal(30, SecondsWaited());
+    }
+
+    [Fact]
     public async Task A_restore_accepts_only_points_in_time_that_the_backup_covers()
     {
         await using var member = await BackedUpMember.StartAsync();

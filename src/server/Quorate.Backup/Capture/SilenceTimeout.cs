@@ -1,0 +1,24 @@
+namespace Quorate.Backup.Capture;
+
+/// <summary>
+/// Decides when the backup leaves a member that sends no changes although the cluster is ahead. The timeout doubles each time
+/// that it expires, because every member may need longer than that to prepare a revision with millions of changes.
+/// </summary>
+internal sealed class SilenceTimeout
+{
+    private static readonly TimeSpan s_first = TimeSpan.FromSeconds(30);
+    private static readonly TimeSpan s_longest = 32 * s_first;
+
+    private TimeSpan _timeout = s_first;
+
+    /// <summary>Returns whether a silence is too long, and gives the next member more time if so.</summary>
+    public bool TryExpire(TimeSpan silence)
+    {
+        bool hasExpired = silence > _timeout;
+        _timeout *= hasExpired && _timeout < s_longest ? 2 : 1;
+        return hasExpired;
+    }
+
+    /// <summary>Records that new changes have arrived.</summary>
+    public void Reset() => _timeout = s_first;
+}
