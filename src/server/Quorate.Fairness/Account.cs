@@ -9,6 +9,9 @@ namespace Quorate.Fairness;
 /// </summary>
 internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
 {
+    /// <summary>The step in bytes of <see cref="CountCalls"/>. Its counters reserve only what they hold beyond this.</summary>
+    public const int CallStep = 32 << 10;
+
     private readonly PoolUsage _calls = new(budget, budget.Calls);
     private readonly PoolUsage _queues = new(budget, budget.Queues);
 
@@ -37,7 +40,7 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
     /// Returns a new counter for the memory of calls or watchers, which cannot be evicted. Its first 64 KiB are granted even if
     /// the budget is used up.
     /// </summary>
-    public BudgetedByteCounter CountCalls() => new(Reserve(evict: null), step: 32 * 1024);
+    public BudgetedByteCounter CountCalls() => new(Reserve(evict: null), step: CallStep);
 
     /// <summary>
     /// Returns a new counter for the memory of a queue. Its first 4 KiB are granted even if the budget is used up.

@@ -28,10 +28,9 @@ internal sealed class ConnectionCallMemory(Account account, Action<int>? countWa
             return false;
         }
 
-        if (isShort && bytes > 0 && !account.Budget.ShortCalls.TryAdd(bytes, Interlocked.Add(ref _shortBytes, bytes)))
+        if (isShort && bytes > 0 && !account.Budget.ShortCalls.Add(bytes, Interlocked.Add(ref _shortBytes, bytes)))
         {
-            Interlocked.Add(ref _shortBytes, -bytes);
-            _bytes.Remove(bytes);
+            Remove(bytes, isShort);
             return false;
         }
 
@@ -43,8 +42,7 @@ internal sealed class ConnectionCallMemory(Account account, Action<int>? countWa
     {
         if (isShort)
         {
-            Interlocked.Add(ref _shortBytes, -bytes);
-            account.Budget.ShortCalls.Remove(bytes);
+            account.Budget.ShortCalls.Remove(bytes, Interlocked.Add(ref _shortBytes, -bytes));
         }
 
         _bytes.Remove(bytes);

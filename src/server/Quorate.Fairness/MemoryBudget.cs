@@ -42,7 +42,7 @@ internal sealed class MemoryBudget
     {
         (_limit, Time) = (limit, time);
         Calls = new MemoryPool(limit, time);
-        ShortCalls = new ShortCallLimit(Calls, shortCallRoom ?? (() => limit() / 2));
+        ShortCalls = new ShortCallLimit(shortCallRoom ?? (() => limit() / 2));
         Queues = new MemoryPool(() => QueueLimit, time);
         Admission = new AdmissionQueue(() => QueueLimit, time);
     }

@@ -111,6 +111,17 @@ public sealed class HeapPlanTests
             .Select(_ => new CallMemory(accounts.Create().StartCharges(), isShort)).Where(call => call.TryCharge(bytes))];
     }
 
+    [Fact]
+    public void The_reservations_of_streams_do_not_raise_the_limit_of_short_calls()
+    {
+        var accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(() => 48 * MiB, TimeProvider.System, () => 5 * MiB));
+        bool TryCall(long bytes, bool isShort) => new CallMemory(accounts.Create().StartCharges(), isShort).TryCharge(bytes);
+
+        Assert.True(TryCall(20 * MiB, isShort: false));
+
+        Assert.Equal(160, Enumerable.Range(0, 1000).Count(_ => TryCall(32 << 10, isShort: true)));
+    }
+
     [Theory]
     [InlineData(768, 768, true)]
     [InlineData(768, 57, false)]

@@ -15,7 +15,7 @@ public sealed class ForwardedWriteLimitTests
         int forwarded = 0;
 
         Task[] backlog = [.. Enumerable.Range(0, 100).Select(_ => WriteAsync(busy, response.Task))];
-        Assert.Equal(14, forwarded);
+        Assert.Equal(9, forwarded);
         Assert.Equal(20, Enumerable.Range(0, 20).Count(_ => WriteAsync(quiet, Task.FromResult(0)).IsCompletedSuccessfully));
 
         response.SetResult(0);

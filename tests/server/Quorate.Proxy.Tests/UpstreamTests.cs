@@ -42,7 +42,7 @@ public sealed class UpstreamTests
     {
         await using FakeServer member = await FakeServer.StartAsync();
         await using var client = new EtcdClient(member.Endpoint);
-        var upstream = new Upstream(client, new Accounts(128 << 10));
+        var upstream = new Upstream(client, new Accounts(384 << 10));
         TaskCompletionSource<string>[] responses = [new(), new(), new(), new(), new()];
         int forwarded = 0;
 

@@ -6,18 +6,15 @@ namespace Quorate.Proxy.Api;
 /// Limits the writes that are forwarded at a time, because the buffers of a call to a member take several times the memory of a
 /// call that waits. The memory budget bounds the waiting calls. It is thread-safe.
 /// </summary>
-/// <remarks>Callers with few pending writes have their own places, so they do not wait behind the backlog of others.</remarks>
-/// <param name="places">The number of places for each of the two kinds of callers.</param>
+/// <remarks>A quarter of the places is for callers with no other pending write, who thus pass the backlog of others.</remarks>
 internal sealed class ForwardedWriteLimit(int places)
 {
-    private const int FewWrites = 4;
-
-    private readonly (SemaphoreSlim Quiet, SemaphoreSlim Busy) _places = (new(places), new(places));
+    private readonly (SemaphoreSlim Quiet, SemaphoreSlim Busy) _places = (new(places / 4), new(places - (places / 4)));
     private readonly Dictionary<Account, int> _pending = [];
 
     public async Task<T> RunAsync<T>(Account caller, Func<Task<T>> write, CancellationToken cancellation)
     {
-        SemaphoreSlim free = Count(caller, 1) <= FewWrites ? _places.Quiet : _places.Busy;
+        SemaphoreSlim free = Count(caller, 1) == 1 ? _places.Quiet : _places.Busy;
         try
         {
             await free.WaitAsync(cancellation).ConfigureAwait(false);

@@ -22,13 +22,13 @@ namespace Quorate.Proxy.Api;
 /// <param name="mayRelay">Whether responses may pass through as bytes, because nothing in them is changed or checked.</param>
 internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRelay = false, WideWindowConnectionPool? wide = null)
 {
-    /// <summary>The bytes of the budget for which the <see cref="ForwardedWriteLimit"/> gets a place of each kind.</summary>
-    private const int BudgetPerWrite = 64 << 10;
+    /// <summary>The bytes of the budget for which the <see cref="ForwardedWriteLimit"/> gets one place.</summary>
+    private const int BudgetPerWrite = 48 << 10;
 
     private static readonly string[] s_forwarded = ["token", "authorization", "hasleader", "client-api-version"];
 
     private readonly ReadOnlyMemory<byte> _prefix = client.FullKey("").Wire.Memory;
-    private readonly ForwardedWriteLimit _writes = new((int)Math.Max(1, accounts.Budget.Limit / BudgetPerWrite));
+    private readonly ForwardedWriteLimit _writes = new((int)Math.Max(4, accounts.Budget.Limit / BudgetPerWrite));
 
     public EtcdClient Client => client;
 

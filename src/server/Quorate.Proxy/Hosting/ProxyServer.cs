@@ -44,6 +44,7 @@ internal sealed class ProxyServer : IAsyncDisposable
     private readonly ProxyHttpEndpoints _http;
     private readonly Registration _registration;
     private readonly ProxyMetrics _metrics = new();
+    private readonly HeapPlan _heap = new();
     private readonly Accounts _accounts;
     private readonly int _maxRequestBytes;
     private readonly Http2Server _http2;
@@ -61,10 +62,9 @@ internal sealed class ProxyServer : IAsyncDisposable
 
         // The default budget is a third of the heap. Unlike a member, the proxy holds no keys and no Raft log, so it takes one
         // and a half times as much. The budget must also have room for four requests of the maximum size.
-        _accounts = new Accounts(Math.Max(MemoryBudget.DefaultLimit / 2 * 3, 4L * (members.Options.MaxSendBytes ?? 0)))
-        {
-            Supervisor = Supervisor.ForProcess(log),
-        };
+        long limit = Math.Max(MemoryBudget.DefaultLimit / 2 * 3, 4L * (members.Options.MaxSendBytes ?? 0));
+        var budget = new MemoryBudget(() => limit, TimeProvider.System, () => Math.Min(limit / 2, _heap.ShortCallRoom));
+        _accounts = new Accounts(FairScheduler.Shared, budget) { Supervisor = Supervisor.ForProcess(log) };
         string prefix = options.Namespace;
         Keys = prefix.Length > 0 ? _client.InNamespace(prefix) : _client;
         _http = new ProxyHttpEndpoints(_client, Keys, _metrics, options.ServesDiagnostics);
@@ -95,6 +95,7 @@ internal sealed class ProxyServer : IAsyncDisposable
                 await UpstreamSettings.FromAsync(options.Upstream, options.Discovery, log).ConfigureAwait(false);
             var server = new ProxyServer(options, members, clients, log);
             var listeners = new HttpListeners(sockets, server.Supervisor, log);
+            listeners.Join(server._heap);
             listeners.RegisterMetrics(server._metrics.Registry);
             FairScheduler.Shared.Prepare();
             var gate = new TlsAcceptor(clients.Tls, "client", checksAddress: false, log);
