@@ -86,8 +86,9 @@ public sealed class RefusedCallsTests : IAsyncLifetime
         Assert.True(SpinWait.SpinUntil(() => _server.Member.Keyspace.KeyCount >= 2, TimeSpan.FromSeconds(60)));
         await ended.CancelAsync();
         await Assert.ThrowsAsync<RpcException>(() => waiting);
-        Assert.True(SpinWait.SpinUntil(() => _server.Member.Leases.Count <= 1, TimeSpan.FromSeconds(60)));
-        Assert.Equal(1, _server.Member.Keyspace.KeyCount);
+        Assert.True(SpinWait.SpinUntil(() => _server.Member.Keyspace.KeyCount <= 1 && _server.Member.Leases.Count <= 1,
+            TimeSpan.FromSeconds(60)));
+        Assert.Equal((1, 1), (_server.Member.Keyspace.KeyCount, _server.Member.Leases.Count));
     }
 
     [Fact]
