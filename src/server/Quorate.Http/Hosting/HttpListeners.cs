@@ -51,7 +51,7 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
     private ConnectionLimit ClientLimit => field ??= ConnectionLimit.ForClients(log);
 
     /// <summary>
-    /// Registers the memory of client connections with a member's <c>HeapPlan</c>, and lets the plan close connections when they
+    /// Registers the memory of client connections with a server's <c>HeapPlan</c>, and lets the plan close connections when they
     /// no longer fit.
     /// </summary>
     public void Join(HeapPlan plan)

@@ -6,7 +6,7 @@ namespace Quorate.Http.Listening;
 /// Estimates how many connections fit into memory beside their streams and TLS handshakes. The memory budget cannot limit this,
 /// because it lets each connection make a few calls without charging them. It is thread-safe.
 /// </summary>
-/// <param name="plan">An empty heap plan. It applies until <c>Join</c> replaces it with the plan of a member.</param>
+/// <param name="plan">An empty heap plan. It applies until <c>Join</c> replaces it with that of a member or proxy.</param>
 internal sealed class ConnectionCapacity(HeapPlan plan)
 {
     /// <summary>
@@ -67,7 +67,7 @@ internal sealed class ConnectionCapacity(HeapPlan plan)
     private long Room => _plan.LimitOf(HeapConsumer.Connections);
 
     /// <summary>
-    /// Reports the memory of the connections to a member's heap plan, and takes their limit from that plan from now on.
+    /// Reports the memory of the connections to a server's heap plan, and takes their limit from that plan from now on.
     /// </summary>
     /// <param name="open">Returns the number of connections.</param>
     public void Join(HeapPlan plan, Func<long> open)
