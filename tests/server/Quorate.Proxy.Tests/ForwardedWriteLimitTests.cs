@@ -6,6 +6,29 @@ namespace Quorate.Proxy.Tests;
 public sealed class ForwardedWriteLimitTests
 {
     [Fact]
+    public async Task Callers_with_one_write_each_use_all_places()
+    {
+        var limit = new ForwardedWriteLimit(places: 10);
+        var accounts = new Accounts(1 << 20);
+        var response = new TaskCompletionSource<int>();
+        int forwarded = 0;
+
+        Task[] writes =
+            [.. Enumerable.Range(0, 100).Select(_ => limit.RunAsync(accounts.Create(), Write, CancellationToken.None))];
+        Assert.Equal(10, forwarded);
+
+        response.SetResult(0);
+        await Task.WhenAll(writes);
+        Assert.Equal(100, forwarded);
+
+        Task<int> Write()
+        {
+            Interlocked.Increment(ref forwarded);
+            return response.Task;
+        }
+    }
+
+    [Fact]
     public async Task A_quiet_caller_does_not_wait_behind_the_backlog_of_a_busy_one()
     {
         var limit = new ForwardedWriteLimit(places: 10);

@@ -42,8 +42,8 @@ public sealed class UpstreamTests
     {
         await using FakeServer member = await FakeServer.StartAsync();
         await using var client = new EtcdClient(member.Endpoint);
-        var upstream = new Upstream(client, new Accounts(384 << 10));
-        TaskCompletionSource<string>[] responses = [new(), new(), new(), new(), new()];
+        var upstream = new Upstream(client, new Accounts(192 << 10));
+        TaskCompletionSource<string>[] responses = [new(), new(), new(), new(), new(), new()];
         int forwarded = 0;
 
         Task<string>[] calls = [.. responses.Select(response => upstream.CallAsync(new PlainCall(), (_, _) =>
@@ -51,14 +51,14 @@ public sealed class UpstreamTests
             Interlocked.Increment(ref forwarded);
             return new AsyncUnaryCall<string>(response.Task, Task.FromResult(Metadata.Empty), () => default, () => [], () => { });
         }))];
-        await Eventually.HoldsAsync(() => forwarded >= 2);
+        await Eventually.HoldsAsync(() => forwarded >= 4);
         responses[0].SetException(new RpcException(new Status(StatusCode.InvalidArgument, "wrong")));
         await Assert.ThrowsAsync<RpcException>(() => calls[0]);
-        await Eventually.HoldsAsync(() => forwarded >= 3);
+        await Eventually.HoldsAsync(() => forwarded >= 5);
 
-        Assert.Equal(3, forwarded);
+        Assert.Equal(5, forwarded);
         Array.ForEach(responses[1..], response => response.SetResult("done"));
-        Assert.Equal(["done", "done", "done", "done"], await Task.WhenAll(calls[1..]));
+        Assert.Equal(Enumerable.Repeat("done", 5), await Task.WhenAll(calls[1..]));
     }
 
     /// <summary>Refuses the first stream, and ends each later one after a response.</summary>

@@ -6,30 +6,37 @@ namespace Quorate.Proxy.Api;
 /// Limits the writes that are forwarded at a time, because the buffers of a call to a member take several times the memory of a
 /// call that waits. The memory budget bounds the waiting calls. It is thread-safe.
 /// </summary>
-/// <remarks>A quarter of the places is for callers with no other pending write, who thus pass the backlog of others.</remarks>
+/// <remarks>Callers with another pending write get only three quarters of the places, so others pass their backlog.</remarks>
 internal sealed class ForwardedWriteLimit(int places)
 {
-    private readonly (SemaphoreSlim Quiet, SemaphoreSlim Busy) _places = (new(places / 4), new(places - (places / 4)));
+    private readonly (SemaphoreSlim All, SemaphoreSlim Busy) _places = (new(places), new(places - (places / 4)));
     private readonly Dictionary<Account, int> _pending = [];
 
     public async Task<T> RunAsync<T>(Account caller, Func<Task<T>> write, CancellationToken cancellation)
     {
-        SemaphoreSlim free = Count(caller, 1) == 1 ? _places.Quiet : _places.Busy;
+        bool isBusy = Count(caller, 1) > 1;
         try
         {
-            await free.WaitAsync(cancellation).ConfigureAwait(false);
-            try
-            {
-                return await write().ConfigureAwait(false);
-            }
-            finally
-            {
-                free.Release();
-            }
+            return await (isBusy ? HoldAsync(_places.Busy, ForwardAsync, cancellation) : ForwardAsync()).ConfigureAwait(false);
         }
         finally
         {
             Count(caller, -1);
+        }
+
+        Task<T> ForwardAsync() => HoldAsync(_places.All, write, cancellation);
+    }
+
+    private static async Task<T> HoldAsync<T>(SemaphoreSlim free, Func<Task<T>> work, CancellationToken cancellation)
+    {
+        await free.WaitAsync(cancellation).ConfigureAwait(false);
+        try
+        {
+            return await work().ConfigureAwait(false);
+        }
+        finally
+        {
+            free.Release();
         }
     }
 
