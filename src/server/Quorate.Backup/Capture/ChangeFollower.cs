@@ -109,7 +109,7 @@ internal sealed class ChangeFollower(BackupRunContext run, SourceMember source, 
             BackupTime now = run.Clock.Now;
             writer.Add(news, !response.Fragment, now, backlog.NotBefore(news[0].Kv.ModRevision, now));
             backlog.Receive(writer.Revision);
-            run.Silence.Reset();
+            run.Silence.Receive(writer.Revision);
             _metadata.Note(news);
         }
     }

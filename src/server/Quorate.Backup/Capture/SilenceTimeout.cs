@@ -10,6 +10,7 @@ internal sealed class SilenceTimeout
     private static readonly TimeSpan s_longest = 32 * s_first;
 
     private TimeSpan _timeout = s_first;
+    private long _revision;
 
     /// <summary>Returns whether a silence is too long, and gives the next member more time if so.</summary>
     public bool TryExpire(TimeSpan silence)
@@ -19,6 +20,15 @@ internal sealed class SilenceTimeout
         return hasExpired;
     }
 
-    /// <summary>Records that new changes have arrived.</summary>
-    public void Reset() => _timeout = s_first;
+    /// <summary>
+    /// Records the last complete revision, and resets the timeout if it has changed. Fragments of a revision are no progress,
+    /// because the next member must send them again.
+    /// </summary>
+    public void Receive(long revision)
+    {
+        if (revision != _revision)
+        {
+            (_revision, _timeout) = (revision, s_first);
+        }
+    }
 }

@@ -64,13 +64,16 @@ public sealed class TimeTests
     }
 
     [Fact]
-    public void Each_silent_member_gets_twice_the_time_of_the_last_until_changes_arrive()
+    public void Each_silent_member_gets_twice_the_time_of_the_last_until_a_whole_revision_arrives()
     {
         var timeout = new SilenceTimeout();
         int SecondsWaited() => Enumerable.Range(1, 9999).TakeWhile(at => !timeout.TryExpire(TimeSpan.FromSeconds(at))).Count();
 
+        timeout.Receive(7);
         Assert.Equal([30, 60, 120, 240, 480, 960, 960], Enumerable.Range(0, 7).Select(_ => SecondsWaited()).ToList());
-        timeout.Reset();
+        timeout.Receive(7);
+        Assert.Equal(960, SecondsWaited());
+        timeout.Receive(8);
         Assert.Equal(30, SecondsWaited());
     }
 
