@@ -87,7 +87,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         Func<ReadOnlyMemory<byte>, ValueTask> write)
     {
         using IncrementalCopy pages = backend.BeginIncrementalCopy();
-        using var part = new MemoryStream();
+        using var part = new MemoryStream(PartSize);
         bool hasMore = true;
         for (long sent = 0, firstRounds = 2 * backend.Size; hasMore && sent <= firstRounds; sent += part.Length)
         {
@@ -343,7 +343,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     {
         public long Id { get; } = Random.Shared.NextInt64();
 
-        public MemoryStream Buffer { get; } = new();
+        public MemoryStream Buffer { get; } = new(PartSize);
 
         public ReadOnlyMemory<byte> Part => Buffer.GetBuffer().AsMemory(0, (int)Buffer.Length);
 

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Diagnostics;
+using System.Runtime.InteropServices;
 
 namespace Quorate.Storage.Bolt;
 
@@ -12,6 +13,9 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
     private const int MinItems = 2;
     private const int MaxItems = 0xFFFE;
     private const int HeldPages = 8;
+
+    /// <summary>The most bytes of a leaf with several items. An <see cref="IncrementalCopy"/> holds a leaf in memory.</summary>
+    private const int MaxSharedLeaf = 1 << 20;
 
     /// <summary>Merges the nodes that have become too small. Returns the root of the result.</summary>
     public BoltNode Prepare(BoltNode root)
@@ -84,40 +88,50 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
         }
     }
 
-    /// <summary>Encodes the items from index <c>start</c> up to, but not including, <c>end</c> into a page.</summary>
-    public static void Fill(Span<byte> page, ulong id, bool isLeaf, List<BoltNode.Item> items, int start, int end)
+    /// <summary>Returns the value of a bucket whose only leaf is stored inline.</summary>
+    public static byte[] EncodeInline(BoltNode leaf)
+    {
+        var value = new byte[BoltBucket.HeaderSize + leaf.Size];
+        WriteElements(value.AsSpan(BoltBucket.HeaderSize), id: 0, pages: 1, isLeaf: true, CollectionsMarshal.AsSpan(leaf.Items));
+        int data = BoltBucket.HeaderSize + Page.HeaderSize + (leaf.Items.Count * Page.ElementSize);
+        foreach (BoltNode.Item item in leaf.Items)
+        {
+            item.Key.CopyTo(value.AsSpan(data));
+            item.Value.CopyTo(value.AsSpan(data + item.Key.Length));
+            data += item.Size - Page.ElementSize;
+        }
+
+        return value;
+    }
+
+    /// <summary>Encodes the header of a page and an element for each item. Their keys and values must follow in order.</summary>
+    private static void WriteElements(Span<byte> page, ulong id, ulong pages, bool isLeaf, ReadOnlySpan<BoltNode.Item> items)
     {
         BinaryPrimitives.WriteUInt64LittleEndian(page, id);
         BinaryPrimitives.WriteUInt16LittleEndian(page[8..], (ushort)(isLeaf ? PageKind.Leaf : PageKind.Branch));
-        BinaryPrimitives.WriteUInt16LittleEndian(page[10..], (ushort)(end - start));
+        BinaryPrimitives.WriteUInt16LittleEndian(page[10..], (ushort)items.Length);
+        BinaryPrimitives.WriteUInt32LittleEndian(page[12..], (uint)(pages - 1));
         int element = Page.HeaderSize;
-        int data = Page.HeaderSize + ((end - start) * Page.ElementSize);
-        ReadOnlySpan<BoltNode.Item> span = System.Runtime.InteropServices.CollectionsMarshal.AsSpan(items)[start..end];
-        foreach (ref readonly BoltNode.Item item in span)
+        int data = Page.HeaderSize + (items.Length * Page.ElementSize);
+        foreach (ref readonly BoltNode.Item item in items)
         {
             Span<byte> target = page[element..];
             uint position = (uint)(data - element);
-            ReadOnlySpan<byte> key = item.Key;
             if (isLeaf)
             {
-                ReadOnlySpan<byte> value = item.Value;
                 BinaryPrimitives.WriteUInt32LittleEndian(target, item.IsBucket ? 1u : 0u);
                 BinaryPrimitives.WriteUInt32LittleEndian(target[4..], position);
-                BinaryPrimitives.WriteUInt32LittleEndian(target[8..], (uint)key.Length);
-                BinaryPrimitives.WriteUInt32LittleEndian(target[12..], (uint)value.Length);
-                key.CopyTo(page[data..]);
-                value.CopyTo(page[(data + key.Length)..]);
-                data += key.Length + value.Length;
+                BinaryPrimitives.WriteUInt32LittleEndian(target[8..], (uint)item.Key.Length);
+                BinaryPrimitives.WriteUInt32LittleEndian(target[12..], (uint)item.Value.Length);
             }
             else
             {
                 BinaryPrimitives.WriteUInt32LittleEndian(target, position);
-                BinaryPrimitives.WriteUInt32LittleEndian(target[4..], (uint)key.Length);
+                BinaryPrimitives.WriteUInt32LittleEndian(target[4..], (uint)item.Key.Length);
                 BinaryPrimitives.WriteUInt64LittleEndian(target[8..], item.ChildId);
-                key.CopyTo(page[data..]);
-                data += key.Length;
             }
 
+            data += item.Size - Page.ElementSize;
             element += Page.ElementSize;
         }
     }
@@ -195,10 +209,17 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
     {
         int end = SplitPoint(node, start, out long size);
         ulong count = (ulong)PagesFor(size);
-        ulong id = transaction.Allocate(count, out Span<byte> buffer);
-        Fill(buffer, id, node.IsLeaf, node.Items, start, end);
-        BinaryPrimitives.WriteUInt32LittleEndian(buffer[12..], (uint)(count - 1));
-        PageChecksums.Seal(buffer, id);
+        ulong id = transaction.Allocate(count);
+        PageWriter pages = transaction.Pages;
+        ReadOnlySpan<BoltNode.Item> items = CollectionsMarshal.AsSpan(node.Items)[start..end];
+        WriteElements(pages.BeginNode(id, count, items.Length), id, count, node.IsLeaf, items);
+        foreach (ref readonly BoltNode.Item item in items)
+        {
+            pages.Write(item.Key);
+            pages.Write(item.Value);
+        }
+
+        pages.EndNode();
         byte[] key = start < node.Items.Count ? node.Items[start].Key.ToArray() : [];
         start = end;
         return (key, id);
@@ -245,7 +266,7 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
     /// </summary>
     private int SplitPoint(BoltNode node, int start, out long size)
     {
-        ReadOnlySpan<BoltNode.Item> items = System.Runtime.InteropServices.CollectionsMarshal.AsSpan(node.Items);
+        ReadOnlySpan<BoltNode.Item> items = CollectionsMarshal.AsSpan(node.Items);
         if (node.IsLeaf && items[start..] is [{ Size: var first }, { Size: var second }, ..]
             && PagesFor(Page.HeaderSize + first) + PagesFor(Page.HeaderSize + second)
                 <= PagesFor((long)Page.HeaderSize + first + second))
@@ -278,6 +299,12 @@ internal sealed class BoltTreeWriter(BoltWriteTransaction transaction, double fi
 
                 // Only one item would be left for the next page, so it stays in this one.
                 limit = -1;
+            }
+
+            if (size > MaxSharedLeaf && index > start && node.IsLeaf)
+            {
+                size -= items[index].Size;
+                return index;
             }
         }
 

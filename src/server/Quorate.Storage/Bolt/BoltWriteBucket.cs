@@ -179,9 +179,7 @@ public sealed class BoltWriteBucket
         if (!appends && _root.IsLeaf && inlineSize <= _transaction.PageSize / 4)
         {
             _transaction.Free(_root);
-            var inline = new byte[BoltBucket.HeaderSize + _root.Size];
-            BoltTreeWriter.Fill(inline.AsSpan(BoltBucket.HeaderSize), 0, _root.IsLeaf, _root.Items, 0, _root.Items.Count);
-            return inline;
+            return BoltTreeWriter.EncodeInline(_root);
         }
 
         var value = new byte[BoltBucket.HeaderSize];

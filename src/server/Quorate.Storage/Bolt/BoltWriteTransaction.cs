@@ -38,6 +38,9 @@ public sealed partial class BoltWriteTransaction : IDisposable
 
     internal int PageSize => _database.PageSize;
 
+    /// <summary>The writer of pages, which exists only during the commit.</summary>
+    internal PageWriter Pages => _pages!;
+
     /// <summary>Returns the bucket of a name, and creates it if it does not exist.</summary>
     public BoltWriteBucket Bucket(ReadOnlySpan<byte> name)
     {
@@ -148,11 +151,8 @@ public sealed partial class BoltWriteTransaction : IDisposable
         node.PageId = 0;
     }
 
-    /// <summary>
-    /// Allocates consecutive pages during the commit. Returns the id of the first one and a zeroed buffer for their content,
-    /// which is valid until the next allocation.
-    /// </summary>
-    internal ulong Allocate(ulong count, out Span<byte> buffer)
+    /// <summary>Allocates consecutive pages during the commit. Returns the id of the first one.</summary>
+    internal ulong Allocate(ulong count)
     {
         ulong? free = _database.FreePages.Allocate(count);
         ulong id = free ?? _highWater;
@@ -165,7 +165,6 @@ public sealed partial class BoltWriteTransaction : IDisposable
             _allocated.Add((id, count));
         }
 
-        buffer = _pages!.Add(id, count);
         return id;
     }
 

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Buffers.Binary;
 using Quorate.Storage.Files;
 
@@ -11,7 +12,7 @@ namespace Quorate.Storage.Bolt;
 /// </summary>
 internal sealed class CheckedPageReader(IFile file, int pageSize, PageChecksums checksums, BoltOptions options)
 {
-    /// <summary>The number of bytes per read in a check of the whole file. They fit into the processor's cache.</summary>
+    /// <summary>The most bytes per read, unless a single page is larger. They fit into the processor's cache.</summary>
     private const int BytesPerRead = 256 * 1024;
 
     /// <summary>Reports a damaged page to <see cref="BoltOptions.FoundDamage"/>, and returns the error to throw.</summary>
@@ -22,18 +23,16 @@ internal sealed class CheckedPageReader(IFile file, int pageSize, PageChecksums 
         return error;
     }
 
-    /// <summary>Reads a page from the file and compares it with its checksum.</summary>
+    /// <summary>Reads a page with its overflow pages from the file, in pieces, and compares it with its checksum.</summary>
+    /// <param name="copy">Receives the bytes. It must be discarded after an exception.</param>
+    /// <returns>The length in bytes.</returns>
     /// <exception cref="BoltException">The page is unreadable, missing or damaged.</exception>
-    public void CheckPage(ulong id, ulong highWater) => NodeBuffers.Return(ReadNode(id, highWater).Array!);
-
-    /// <summary>Reads and checks a page with its overflow pages. The caller returns the array to <c>NodeBuffers</c>.</summary>
-    /// <exception cref="BoltException">The page is unreadable, missing or damaged.</exception>
-    public ArraySegment<byte> ReadNode(ulong id, ulong highWater)
+    public int CheckPage(ulong id, ulong highWater, Stream? copy = null)
     {
-        byte[] node = NodeBuffers.Rent(pageSize);
-        ReadPages(id, node.AsSpan(0, pageSize));
-        ulong pages = 1UL + BinaryPrimitives.ReadUInt32LittleEndian(node.AsSpan(12));
-        if (BinaryPrimitives.ReadUInt64LittleEndian(node) is var found && found != id)
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(pageSize);
+        ReadPages(id, buffer.AsSpan(0, pageSize));
+        ulong pages = 1UL + BinaryPrimitives.ReadUInt32LittleEndian(buffer.AsSpan(12));
+        if (BinaryPrimitives.ReadUInt64LittleEndian(buffer) is var found && found != id)
         {
             throw Damaged(id, $"page {id} says that it is page {found}");
         }
@@ -44,14 +43,23 @@ internal sealed class CheckedPageReader(IFile file, int pageSize, PageChecksums 
         }
 
         int length = (int)pages * pageSize;
-        if (pages > 1)
+        Span<byte> piece = buffer.AsSpan(0, pageSize);
+        Crc32C.Interleaved earlier = Crc32C.Interleaved.Empty;
+        for (int done = pageSize; done < length; done += piece.Length)
         {
-            NodeBuffers.Return(node);
-            node = NodeBuffers.Rent(length);
-            ReadPages(id, node.AsSpan(0, length));
+            copy?.Write(piece);
+            earlier = earlier.Add(piece);
+            int next = Math.Min(length - done, Math.Max(BytesPerRead, pageSize));
+            ArrayPool<byte>.Shared.Return(buffer);
+            buffer = ArrayPool<byte>.Shared.Rent(next);
+            piece = buffer.AsSpan(0, next);
+            ReadPages(id + (ulong)(done / pageSize), piece);
         }
 
-        return checksums.Check(node.AsSpan(0, length), id) is { } fault ? throw Damaged(id, fault) : new(node, 0, length);
+        copy?.Write(piece);
+        string? fault = checksums.Check(piece, id, earlier);
+        ArrayPool<byte>.Shared.Return(buffer);
+        return fault is null ? length : throw Damaged(id, fault);
     }
 
     /// <summary>
@@ -64,7 +72,7 @@ internal sealed class CheckedPageReader(IFile file, int pageSize, PageChecksums 
     {
         var leaves = new byte[highWater];
         ulong perRead = (ulong)Math.Max(BytesPerRead / pageSize, 1);
-        byte[] buffer = NodeBuffers.Rent((int)perRead * pageSize);
+        byte[] buffer = ArrayPool<byte>.Shared.Rent((int)perRead * pageSize);
         for (ulong start = 2; start < highWater;)
         {
             int count = 0;
@@ -109,7 +117,7 @@ internal sealed class CheckedPageReader(IFile file, int pageSize, PageChecksums 
             start += at > 0 ? (ulong)at : perRead;
         }
 
-        NodeBuffers.Return(buffer);
+        ArrayPool<byte>.Shared.Return(buffer);
         return leaves;
     }
 

@@ -122,12 +122,10 @@ public sealed class IncrementalCopy : IDisposable
                 return true;
             }
 
-            ArraySegment<byte> node = _database.Reader.ReadNode((ulong)_next, state.HighWater);
             long offset = (long)_next * _database.PageSize;
             record = offset == end ? record : BeginRecord(part, offset);
-            Extend(part, record, node);
-            end = offset + node.Count;
-            NodeBuffers.Return(node.Array!);
+            end = offset + _database.Reader.CheckPage((ulong)_next, state.HighWater, copy: part);
+            UpdateLength(part, record);
             _unread[_next] = false;
         }
 
@@ -164,6 +162,11 @@ public sealed class IncrementalCopy : IDisposable
     private static void Extend(MemoryStream part, long record, ReadOnlySpan<byte> bytes)
     {
         part.Write(bytes);
+        UpdateLength(part, record);
+    }
+
+    private static void UpdateLength(MemoryStream part, long record)
+    {
         uint length = (uint)(part.Length - record - RecordHeader);
         BinaryPrimitives.WriteUInt32BigEndian(part.GetBuffer().AsSpan((int)record + 8), length);
     }

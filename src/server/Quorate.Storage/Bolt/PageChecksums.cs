@@ -45,10 +45,11 @@ internal sealed class PageChecksums
     public bool AreComplete { get; set; }
 
     /// <summary>Writes the seal at the end of a page. The content must leave <see cref="Size"/> bytes free.</summary>
-    public static void Seal(Span<byte> page, ulong id)
+    /// <param name="earlier">The checksum of the earlier pieces, if <paramref name="page"/> is only the last one.</param>
+    public static void Seal(Span<byte> page, ulong id, Crc32C.Interleaved? earlier = null)
     {
         BinaryPrimitives.WriteUInt32LittleEndian(page[^Size..], MarkOf(id));
-        BinaryPrimitives.WriteUInt32LittleEndian(page[^sizeof(uint)..], Crc32C.Interleaved(page[..^Size]));
+        BinaryPrimitives.WriteUInt32LittleEndian(page[^sizeof(uint)..], ChecksumOf(page, earlier));
     }
 
     /// <summary>Enlarges the table for a file of the given number of pages.</summary>
@@ -70,14 +71,15 @@ internal sealed class PageChecksums
     }
 
     /// <summary>Compares a page with its seal. Returns a description of the fault, or null if there is none.</summary>
-    public string? Check(ReadOnlySpan<byte> page, ulong id)
+    /// <param name="earlier">The checksum of the earlier pieces, if <paramref name="page"/> is only the last one.</param>
+    public string? Check(ReadOnlySpan<byte> page, ulong id, Crc32C.Interleaved? earlier = null)
     {
         uint mark = BinaryPrimitives.ReadUInt32LittleEndian(page[^Size..]);
         byte state = _round;
         if (mark == MarkOf(id))
         {
             uint expected = BinaryPrimitives.ReadUInt32LittleEndian(page[^sizeof(uint)..]);
-            uint computed = Crc32C.Interleaved(page[..^Size]);
+            uint computed = ChecksumOf(page, earlier);
             if (expected != computed)
             {
                 return $"checksum mismatch (expected {expected:x8}, computed {computed:x8}); {SurgeryHint}";
@@ -127,6 +129,9 @@ internal sealed class PageChecksums
 
         _round = FirstRound;
     }
+
+    private static uint ChecksumOf(ReadOnlySpan<byte> page, Crc32C.Interleaved? earlier) =>
+        (earlier ?? Crc32C.Interleaved.Empty).Add(page[..^Size]).Value;
 
     private static uint MarkOf(ulong id) => Mark ^ (uint)(id * 0x9e37_79b1);
 }

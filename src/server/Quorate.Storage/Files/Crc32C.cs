@@ -27,14 +27,6 @@ public static class Crc32C
     public static uint Update(uint checksum, ReadOnlySpan<byte> bytes) =>
         ~(Sse42.X64.IsSupported ? Update<Instruction>(~checksum, bytes) : Update<Portable>(~checksum, bytes));
 
-    /// <summary>
-    /// Computes four interleaved checksums, each over every fourth word, and combines them. A single one would be slower, because
-    /// each of its steps waits for the previous one. The result differs from that of <c>Update</c>. The length must be a multiple
-    /// of 8 bytes.
-    /// </summary>
-    internal static uint Interleaved(ReadOnlySpan<byte> bytes) =>
-        Sse42.X64.IsSupported ? Interleaved<Instruction>(bytes) : Interleaved<Portable>(bytes);
-
     private static uint Update<TStep>(uint state, ReadOnlySpan<byte> bytes)
         where TStep : struct, IStep
     {
@@ -51,25 +43,40 @@ public static class Crc32C
         return state;
     }
 
-    private static uint Interleaved<TStep>(ReadOnlySpan<byte> bytes)
-        where TStep : struct, IStep
+    /// <summary>
+    /// Four interleaved checksums, each over every fourth word. A single one would be slower, because each of its steps waits for
+    /// the previous one. Their combined value differs from the result of <c>Update</c>.
+    /// </summary>
+    internal readonly record struct Interleaved(uint A, uint B, uint C, uint D)
     {
-        uint a = 1, b = 2, c = 3, d = 4;
-        ReadOnlySpan<ulong> words = MemoryMarshal.Cast<byte, ulong>(bytes);
-        for (; words.Length >= 4; words = words[4..])
-        {
-            a = TStep.Add(a, words[0]);
-            b = TStep.Add(b, words[1]);
-            c = TStep.Add(c, words[2]);
-            d = TStep.Add(d, words[3]);
-        }
+        public static Interleaved Empty => new(1, 2, 3, 4);
 
-        foreach (ulong word in words)
-        {
-            a = TStep.Add(a, word);
-        }
+        public uint Value => BitOperations.Crc32C(BitOperations.Crc32C(A, B | ((ulong)C << 32)), D);
 
-        return BitOperations.Crc32C(TStep.Add(a, b | ((ulong)c << 32)), d);
+        /// <param name="bytes">A multiple of 32 bytes, or of 8 if they are the last.</param>
+        public Interleaved Add(ReadOnlySpan<byte> bytes) =>
+            Sse42.X64.IsSupported ? Add<Instruction>(bytes) : Add<Portable>(bytes);
+
+        private Interleaved Add<TStep>(ReadOnlySpan<byte> bytes)
+            where TStep : struct, IStep
+        {
+            uint a = A, b = B, c = C, d = D;
+            ReadOnlySpan<ulong> words = MemoryMarshal.Cast<byte, ulong>(bytes);
+            for (; words.Length >= 4; words = words[4..])
+            {
+                a = TStep.Add(a, words[0]);
+                b = TStep.Add(b, words[1]);
+                c = TStep.Add(c, words[2]);
+                d = TStep.Add(d, words[3]);
+            }
+
+            foreach (ulong word in words)
+            {
+                a = TStep.Add(a, word);
+            }
+
+            return new(a, b, c, d);
+        }
     }
 
     private readonly struct Instruction : IStep

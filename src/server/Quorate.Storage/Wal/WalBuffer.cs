@@ -94,7 +94,8 @@ internal sealed class WalBuffer
     {
         if (_length + count > _bytes.Length)
         {
-            Array.Resize(ref _bytes, Math.Max(_bytes.Length * 2, _length + count));
+            // The log writes in pieces, so the buffer holds at most one large entry. Doubling would waste as much again.
+            Array.Resize(ref _bytes, _length + count + (64 * 1024));
         }
     }
 }

@@ -32,6 +32,6 @@ public sealed class Crc32CTests
             lanes[lane] = BitOperations.Crc32C(lanes[lane], page[index]);
         }
 
-        Assert.Equal(lanes.Aggregate(BitOperations.Crc32C), Crc32C.Interleaved(page));
+        Assert.Equal(lanes.Aggregate(BitOperations.Crc32C), Crc32C.Interleaved.Empty.Add(page).Value);
     }
 }
