@@ -133,6 +133,12 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     public long LargestWrite => UsualWrite + (Math.Max(0, ClusterLimit - DataBytes) / WriteCopies);
 
     /// <summary>
+    /// The most bytes of log entries with which the member can still start and apply them. This is more than twice the
+    /// uncommitted entries of a Quorate leader with the same memory and data.
+    /// </summary>
+    public long LargestLog => Math.Max(WorkingRoom, Usable - DataBytes) / 4 * 3;
+
+    /// <summary>
     /// The bytes outside the heap that may be used to sort rows while a key index is built. This is less than a tenth of a
     /// container's memory.
     /// </summary>

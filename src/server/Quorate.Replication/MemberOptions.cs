@@ -138,8 +138,8 @@ public sealed partial record MemberOptions
     }
 
     /// <summary>
-    /// Limit on log entries in the memory of a follower that applies them more slowly than they arrive, in bytes. Above it, the
-    /// follower drops appends until it has applied all committed entries or is below the limit again. It should be above
+    /// Limit on log entries in the memory of a follower that receives them faster than it can apply them, in bytes. Above it, the
+    /// follower drops appends unless it needs them to make progress. It should be above
     /// <see cref="MaxEntryBytes"/>: a follower that drops more than the leader keeps needs a snapshot. The default is the log's
     /// share of the <see cref="Heap"/>.
     /// </summary>

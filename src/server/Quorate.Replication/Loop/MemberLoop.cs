@@ -49,6 +49,7 @@ internal sealed class MemberLoop : Worker
     private readonly EarlyElections _elections;
     private readonly SnapshotSender _snapshots;
     private readonly MemoryLogRetention _retention;
+    private readonly FollowerBacklogLimit _backlog;
     private long _lastTick;
     private long _caughtUp;
     private bool _isStopped;
@@ -75,6 +76,7 @@ internal sealed class MemberLoop : Worker
         _elections = new EarlyElections(local, node);
         _snapshots = new SnapshotSender(local, node, applier);
         _retention = new MemoryLogRetention(local, node, _snapshots, applier.ReplicatedState.Backend);
+        _backlog = new FollowerBacklogLimit(local, node.LogEntries);
         _inbox.Reader = this;
         _lastTick = _caughtUp = _time.GetTimestamp();
         _state.Term = node.Term;
@@ -178,29 +180,12 @@ internal sealed class MemberLoop : Worker
             {
                 _forwarded.Propose(message);
             }
-            else if (!_changes.TryTakeRefusal(message) && HasRoomFor(message))
+            else if (!_changes.TryTakeRefusal(message) && _backlog.Admits(message))
             {
                 _node.Step(message);
             }
         }
     }
-
-    /// <summary>
-    /// Whether this member has room for the entries in a message. If not, the message is dropped, and the leader sends the
-    /// entries again later. A follower acknowledges entries before it applies them, so nothing else would slow the leader down
-    /// while the follower installs a large snapshot, for example. Entries are always accepted if all committed ones are applied:
-    /// the applier can then free no room, and the entries in memory may be unable to commit until later ones arrive.
-    /// </summary>
-    private bool HasRoomFor(Message message) => message is not { Type: MessageType.App, Entries.Count: > 0 }
-        || (_node.LogEntries.Bytes <= _options.MaxBacklogBytes && !IsBacklogFillingDisk(_node.LogEntries))
-        || _node.LogEntries.Applied >= _node.LogEntries.Committed;
-
-    /// <summary>
-    /// Whether writes are waiting for disk space, or the disk is nearly full while the applier has at least 6 MiB of entries in
-    /// its queue and further committed entries wait for it.
-    /// </summary>
-    private bool IsBacklogFillingDisk(RaftLog log) => _options.Disk is { } disk && (disk.Wait.Reason is not null
-        || (disk.IsNearlyFull && log.Applying < Math.Min(log.Settled, log.Durable) && !log.HasCommitted(maxApplying: 6 << 20)));
 
     private void HandleTicks()
     {
