@@ -1,5 +1,5 @@
-using System.Buffers;
 using Quorate.Fairness;
+using Quorate.Http.Listening;
 
 namespace Quorate.Http.Http2;
 
@@ -19,7 +19,7 @@ internal sealed class BudgetedBuffer(Account account, Action lost) : IDisposable
     private const int ChunkSize = 16 * 1024;
 
     private readonly Lock _gate = new();
-    private List<byte[]>? _chunks = [ArrayPool<byte>.Shared.Rent(SmallSize)];
+    private List<byte[]>? _chunks = [WeakArrayPool.Rent(SmallSize)];
     private int _capacity = SmallSize;
     private Reservation? _reservation;
 
@@ -127,14 +127,14 @@ internal sealed class BudgetedBuffer(Account account, Action lost) : IDisposable
         if (_capacity == SmallSize)
         {
             byte[] small = chunks[0];
-            chunks[0] = ArrayPool<byte>.Shared.Rent(ChunkSize);
+            chunks[0] = WeakArrayPool.Rent(ChunkSize);
             small.AsSpan(0, Length).CopyTo(chunks[0]);
             OutputBuffer.Return(small);
         }
 
         while (chunks.Count < capacity / ChunkSize)
         {
-            chunks.Add(ArrayPool<byte>.Shared.Rent(ChunkSize));
+            chunks.Add(WeakArrayPool.Rent(ChunkSize));
         }
 
         _capacity = (int)capacity;

@@ -1,4 +1,4 @@
-using System.Buffers;
+using Quorate.Http.Listening;
 
 namespace Quorate.Http.Http2;
 
@@ -16,7 +16,7 @@ internal sealed class OutputBuffer
     {
         if (Length + count > _bytes.Length)
         {
-            byte[] larger = ArrayPool<byte>.Shared.Rent(Math.Max(Length + count, Math.Max(MinSize, _bytes.Length * 2)));
+            byte[] larger = WeakArrayPool.Rent(Math.Max(Length + count, Math.Max(MinSize, _bytes.Length * 2)));
             _bytes.AsSpan(0, Length).CopyTo(larger);
             Return(_bytes);
             _bytes = larger;
@@ -42,7 +42,7 @@ internal sealed class OutputBuffer
     {
         if (bytes.Length is > 0 and <= PooledBytes.MaxPooled)
         {
-            ArrayPool<byte>.Shared.Return(bytes);
+            WeakArrayPool.Return(bytes);
         }
     }
 }

@@ -1,22 +1,19 @@
-using System.Buffers;
+using Quorate.Http.Listening;
 
 namespace Quorate.Http.Http2;
 
 /// <summary>
-/// Allocates arrays for messages. Small ones come from the shared pool. Any of them may be passed to
+/// Allocates arrays for messages. Small ones come from a pool. Any of them may be passed to
 /// <see cref="OutputBuffer.Return"/>, which ignores the large ones.
 /// </summary>
 internal static class PooledBytes
 {
-    /// <summary>
-    /// The size in bytes of the largest pooled array. If larger ones were pooled too, then after a burst of large messages the
-    /// pool would keep dozens of larger arrays for hours.
-    /// </summary>
+    /// <summary>The size in bytes of the largest pooled array. Rounding up larger ones would waste too much memory.</summary>
     public const int MaxPooled = 256 * 1024;
 
     /// <summary>Returns space whose content is undefined.</summary>
     public static ArraySegment<byte> Rent(int count) =>
-        new(count <= MaxPooled ? ArrayPool<byte>.Shared.Rent(count) : GC.AllocateUninitializedArray<byte>(count), 0, count);
+        new(count <= MaxPooled ? WeakArrayPool.Rent(count) : GC.AllocateUninitializedArray<byte>(count), 0, count);
 
     public static ArraySegment<byte> Copy(ReadOnlySpan<byte> bytes)
     {

@@ -16,10 +16,25 @@ internal sealed class BlockPool : MemoryPool<byte>, IMemoryPoolFeature
 
     public MemoryPool<byte> MemoryPool => this;
 
-    public override IMemoryOwner<byte> Rent(int minBufferSize = -1) => Shared.Rent(Math.Max(minBufferSize, BlockSize));
+    public override IMemoryOwner<byte> Rent(int minBufferSize = -1) => new Block(Math.Max(minBufferSize, BlockSize));
 
     protected override void Dispose(bool disposing)
     {
         // The pool lives as long as the process.
+    }
+
+    private sealed class Block(int length) : IMemoryOwner<byte>
+    {
+        private byte[]? _array = WeakArrayPool.Rent(length);
+
+        public Memory<byte> Memory => _array ?? throw new ObjectDisposedException(nameof(Block));
+
+        public void Dispose()
+        {
+            if (Interlocked.Exchange(ref _array, null) is { } array)
+            {
+                WeakArrayPool.Return(array);
+            }
+        }
     }
 }

@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.IO.Pipelines;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
@@ -78,7 +77,7 @@ internal sealed class DirectSocketWriter(Socket socket, Action abort) : PipeWrit
         int length = _end - _start;
         if (_buffer.Length - _end < needed)
         {
-            byte[] larger = ArrayPool<byte>.Shared.Rent(Math.Max(MinBuffer, length + Math.Max(length, needed)));
+            byte[] larger = WeakArrayPool.Rent(Math.Max(MinBuffer, length + Math.Max(length, needed)));
             _buffer.AsSpan(_start, length).CopyTo(larger);
             Replace(larger, length);
         }
@@ -158,7 +157,7 @@ internal sealed class DirectSocketWriter(Socket socket, Action abort) : PipeWrit
     {
         if (_buffer.Length > 0)
         {
-            ArrayPool<byte>.Shared.Return(_buffer);
+            WeakArrayPool.Return(_buffer);
         }
 
         (_buffer, _start, _end) = (buffer, 0, length);

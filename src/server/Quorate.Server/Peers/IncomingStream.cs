@@ -1,4 +1,5 @@
 using System.Buffers;
+using Quorate.Http.Listening;
 
 namespace Quorate.Server.Peers;
 
@@ -11,7 +12,7 @@ internal sealed class IncomingStream : IDisposable
     private const int FirstBuffer = 64 * 1024;
 
     /// <summary>A buffer that has grown beyond this size is not kept for later messages.</summary>
-    private const int MaxKeptBuffer = 2 * 1024 * 1024;
+    private const int MaxKeptBuffer = 256 * 1024;
 
     private readonly CancellationTokenSource _ended;
     private readonly CancellationTokenRegistration _stopping;
@@ -78,7 +79,7 @@ internal sealed class IncomingStream : IDisposable
 
     private void Receive(Stream body, Receiver receiver)
     {
-        byte[] buffer = new byte[FirstBuffer];
+        byte[] buffer = WeakArrayPool.Rent(FirstBuffer);
         int length = 0;
         while (Read(body, buffer.AsSpan(length)) is > 0 and int count)
         {
@@ -93,7 +94,10 @@ internal sealed class IncomingStream : IDisposable
 
             if (length == buffer.Length || (length == 0 && buffer.Length > MaxKeptBuffer))
             {
-                Array.Resize(ref buffer, Math.Max(FirstBuffer, 2 * length));
+                byte[] next = WeakArrayPool.Rent(Math.Max(MaxKeptBuffer, 2 * length));
+                buffer.AsSpan(0, length).CopyTo(next);
+                WeakArrayPool.Return(buffer);
+                buffer = next;
             }
         }
     }

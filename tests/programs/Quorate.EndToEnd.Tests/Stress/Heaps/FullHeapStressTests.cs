@@ -71,6 +71,29 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
         Assert.Equal(1, (await CountAsync()).Count);
     }
 
+    [Fact]
+    public async Task A_cluster_whose_memory_is_nearly_full_takes_concurrent_puts_of_the_largest_values()
+    {
+        await _cluster.StartAsync();
+        Host host = _cluster.Members[0].Host;
+        using var growth = new Growth(_cluster, ClusterStressTests.RandomFrom(0));
+        await growth.PutAsync(length: 1000);
+        var tenth = new DeleteRangeRequest { Key = AllKeys.Key, RangeEnd = Endpoint.Bytes($"{Growth.Prefix}1a") };
+        await _cluster.RequireAsync(host, async calls => await calls.Kv.DeleteRangeAsync(tenth));
+        RangeResponse before = await CountAsync();
+        await CompactAsync(host, before.Header.Revision);
+
+        await Growth.RepeatAsync(90, number => _cluster.RequireAsync(_cluster.Members[number % 3].Host, async calls =>
+            await calls.Kv.PutAsync(new()
+            {
+                Key = Endpoint.Bytes($"{Growth.Prefix}{number}"),
+                Value = Endpoint.Bytes(new string('v', 1_000_000 + (number * 6000))),
+            })), callers: 30);
+        await SendSnapshotAsync(_cluster.Members[1], host);
+
+        Assert.Equal(before.Count + 90, (await CountAsync()).Count);
+    }
+
     private async Task StepAsync(string name, Func<Task> step)
     {
         output.WriteLine($"{_clock.Elapsed.TotalSeconds:f0} s: {name}");

@@ -109,7 +109,8 @@ internal sealed class Growth(SmallCluster cluster, Random random) : IDisposable
             }
         })));
 
-    private async Task PutAsync(int length, int value = 0, int callsPerLease = 0, int repeats = 1)
+    /// <summary>Adds keys of random hexadecimal digits.</summary>
+    public async Task PutAsync(int length, int value = 0, int callsPerLease = 0, int repeats = 1)
     {
         await UntilRefusedAsync(8, async (calls, number) =>
         {

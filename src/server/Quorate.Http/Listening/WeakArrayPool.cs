@@ -1,0 +1,80 @@
+using System.Buffers;
+using System.Numerics;
+
+namespace Quorate.Http.Listening;
+
+/// <summary>
+/// Lends buffers for network traffic. The garbage collector may free those that are not lent, so they need no share of the heap.
+/// The runtime's own pool keeps dozens of each size per processor after a burst, and is used only for small ones. This class is
+/// thread-safe.
+/// </summary>
+internal static class WeakArrayPool
+{
+    private const int MaxSmall = 8 << 10;
+    private const int MaxPooled = 2 << 20;
+
+    /// <summary>The returned arrays, by the binary logarithm of their length.</summary>
+    private static readonly WeakStack[] s_free =
+        [.. Enumerable.Range(0, BitOperations.Log2(MaxPooled) + 1).Select(_ => new WeakStack())];
+
+    /// <summary>Returns an array of at least this length, whose content is undefined.</summary>
+    public static byte[] Rent(int length)
+    {
+        if (length is <= MaxSmall or > MaxPooled)
+        {
+            return length <= MaxSmall ? ArrayPool<byte>.Shared.Rent(length) : GC.AllocateUninitializedArray<byte>(length);
+        }
+
+        int power = BitOperations.Log2((uint)length - 1) + 1;
+        return s_free[power].TryPop() ?? GC.AllocateUninitializedArray<byte>(1 << power);
+    }
+
+    /// <summary>Takes back an array from <see cref="Rent"/>, which the caller must no longer use.</summary>
+    public static void Return(byte[] array)
+    {
+        if (array.Length <= MaxSmall)
+        {
+            ArrayPool<byte>.Shared.Return(array);
+        }
+        else if (array.Length <= MaxPooled)
+        {
+            s_free[BitOperations.Log2((uint)array.Length)].Push(array);
+        }
+    }
+
+    /// <summary>A bounded stack. It reuses its weak references, because creating one is expensive.</summary>
+    private sealed class WeakStack
+    {
+        private readonly Lock _gate = new();
+        private readonly WeakReference<byte[]>?[] _slots = new WeakReference<byte[]>?[256];
+        private int _count;
+
+        public void Push(byte[] array)
+        {
+            lock (_gate)
+            {
+                if (_count < _slots.Length)
+                {
+                    (_slots[_count] ??= new(array)).SetTarget(array);
+                    _count++;
+                }
+            }
+        }
+
+        public byte[]? TryPop()
+        {
+            lock (_gate)
+            {
+                while (_count > 0)
+                {
+                    if (_slots[--_count]!.TryGetTarget(out byte[]? array))
+                    {
+                        return array;
+                    }
+                }
+
+                return null;
+            }
+        }
+    }
+}

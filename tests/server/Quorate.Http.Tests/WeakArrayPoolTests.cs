@@ -1,0 +1,41 @@
+using System.Runtime.CompilerServices;
+using Quorate.Http.Listening;
+
+namespace Quorate.Http.Tests;
+
+/// <summary>These tests run alone, because the whole process shares the pool.</summary>
+[CollectionDefinition(nameof(WeakArrayPoolTests), DisableParallelization = true)]
+[Collection(nameof(WeakArrayPoolTests))]
+public sealed class WeakArrayPoolTests
+{
+    private const int Length = 1_500_000;
+
+    [Fact]
+    public void A_returned_array_is_lent_again_but_only_once()
+    {
+        byte[] first = WeakArrayPool.Rent(Length);
+        WeakArrayPool.Return(first);
+
+        Assert.Same(first, WeakArrayPool.Rent(2 << 20));
+        Assert.NotSame(first, WeakArrayPool.Rent(2 << 20));
+    }
+
+    [Fact]
+    public void The_garbage_collector_frees_a_returned_array()
+    {
+        WeakReference returned = RentAndReturn();
+
+        GC.Collect();
+
+        Assert.False(returned.IsAlive);
+        Assert.Equal(2 << 20, WeakArrayPool.Rent(Length).Length);
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private static WeakReference RentAndReturn()
+    {
+        byte[] array = WeakArrayPool.Rent(Length);
+        WeakArrayPool.Return(array);
+        return new WeakReference(array);
+    }
+}
