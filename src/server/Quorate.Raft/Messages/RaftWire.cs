@@ -11,6 +11,9 @@ namespace Quorate.Raft;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static partial class RaftWire
 {
+    /// <summary>The size in bytes from which <see cref="EncodeInPieces"/> does not copy the payload of an entry.</summary>
+    private const int LargePayload = 4096;
+
     public static byte[] Encode(Message message)
     {
         var buffer = new byte[SizeOf(message)];
@@ -105,9 +108,27 @@ public static partial class RaftWire
     /// Writes the same bytes as <see cref="Encode(Message)"/> into a buffer of at least <see cref="SizeOf(Message)"/> bytes.
     /// Returns the number of bytes written.
     /// </summary>
-    public static int Write(Span<byte> buffer, Message message)
+    public static int Write(Span<byte> buffer, Message message) => Write(new Writer(buffer), message);
+
+    /// <summary>Returns the bytes of <see cref="Encode(Message)"/> in pieces, which refer to large payloads in place.</summary>
+    internal static IEnumerable<ReadOnlyMemory<byte>> EncodeInPieces(Message message)
     {
-        var writer = new Writer(buffer);
+        int large = message.Entries.Sum(entry => entry.Data.Length >= LargePayload ? entry.Data.Length : 0), start = 0;
+        byte[] rest = GC.AllocateUninitializedArray<byte>(SizeOf(message) - large);
+        List<(int Position, ReadOnlyMemory<byte> Payload)> omitted = [];
+        Write(new Writer(rest, omitted), message);
+        foreach ((int position, ReadOnlyMemory<byte> payload) in omitted)
+        {
+            yield return rest.AsMemory(start..position);
+            yield return payload;
+            start = position;
+        }
+
+        yield return rest.AsMemory(start);
+    }
+
+    private static int Write(Writer writer, Message message)
+    {
         writer.Field(1, (ulong)message.Type);
         writer.Field(2, message.To);
         writer.Field(3, message.From);
@@ -212,7 +233,8 @@ public static partial class RaftWire
     }
 
     /// <summary>Writes protobuf fields in order. It does no checks: the callers have computed the exact size before.</summary>
-    private ref struct Writer(Span<byte> buffer)
+    /// <param name="omitted">If given, it receives the large payloads of entries, which then take no room in the buffer.</param>
+    private ref struct Writer(Span<byte> buffer, List<(int Position, ReadOnlyMemory<byte> Payload)>? omitted = null)
     {
         private readonly Span<byte> _buffer = buffer;
 
@@ -250,7 +272,15 @@ public static partial class RaftWire
             Field(1, (ulong)entry.Type);
             Field(2, entry.Term);
             Field(3, entry.Index);
-            Bytes(4, entry.Data.Span);
+            if (omitted is not null && entry.Data.Length >= LargePayload)
+            {
+                Header(4, entry.Data.Length);
+                omitted.Add((Position, entry.Data));
+            }
+            else
+            {
+                Bytes(4, entry.Data.Span);
+            }
         }
 
         public void ConfState(ConfState state)

@@ -60,6 +60,13 @@ internal sealed class AppendStreamCodec
         SetPosition(message);
     }
 
+    /// <inheritdoc cref="MessageStreamCodec.EncodeInPieces"/>
+    public IEnumerable<ReadOnlyMemory<byte>> EncodeInPieces(Message message)
+    {
+        SetPosition(message);
+        return MessageStreamCodec.EncodeInPieces(message).Prepend(new[] { WholeMessage });
+    }
+
     /// <summary>
     /// Reads one frame from the start of the bytes, and removes it. Returns false if the frame is incomplete. The message is null
     /// for a heartbeat of the connection. Throws a <see cref="FormatException"/> if the frame is malformed.

@@ -25,6 +25,14 @@ internal static class MessageStreamCodec
         writer.Advance(8 + size);
     }
 
+    /// <summary>Returns the frame of a large message, without copying its large entries.</summary>
+    public static IEnumerable<ReadOnlyMemory<byte>> EncodeInPieces(Message message)
+    {
+        byte[] length = new byte[8];
+        BinaryPrimitives.WriteUInt64BigEndian(length, (ulong)RaftWire.SizeOf(message));
+        return RaftWire.EncodeInPieces(message).Prepend(length);
+    }
+
     /// <summary>
     /// Reads one message from the start of the bytes, and removes it. Returns false if it is incomplete. The message is null for
     /// a heartbeat of the connection.

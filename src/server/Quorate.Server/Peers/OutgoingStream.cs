@@ -17,6 +17,9 @@ internal sealed class OutgoingStream : IDisposable
     private const int QueueLength = 4096;
     private const int MaxUnflushed = 256 * 1024;
 
+    /// <summary>The most bytes of a large message per write. With their HTTP framing, they fit a buffer of 64 KiB.</summary>
+    private const int MaxPiece = 60 * 1024;
+
     /// <summary>
     /// A thread that calls <c>TrySend</c> writes the queue itself only if it has at most this many messages. Writing more would
     /// take longer than waking the stream's own thread.
@@ -39,6 +42,12 @@ internal sealed class OutgoingStream : IDisposable
 
     /// <summary>The messages that wait to be written. A null entry stands for a heartbeat of the connection.</summary>
     private readonly Queue<Message?> _queue = new();
+
+    /// <summary>
+    /// The rest of a large message, which only the writing thread uses. Written at once, the message would be copied whole into
+    /// the buffers of HTTP, TLS and the socket, for each peer.
+    /// </summary>
+    private readonly Queue<ReadOnlyMemory<byte>> _pieces = new();
     private readonly AppendStreamCodec _codec = new();
     private readonly Operations.Metrics.Counter _sentBytes;
     private readonly Action _sendHere;
@@ -214,7 +223,7 @@ internal sealed class OutgoingStream : IDisposable
         lock (_gate)
         {
             _isWriting = false;
-            _needsThread = _queue.Count > 0 || HasUnsent;
+            _needsThread = _queue.Count > 0 || _pieces.Count > 0 || HasUnsent;
             if (_needsThread || _isClosed)
             {
                 Monitor.Pulse(_gate);
@@ -252,11 +261,23 @@ internal sealed class OutgoingStream : IDisposable
         {
             // Reserve the buffer once, so that it is not enlarged and copied several times. The extra bytes leave room for
             // framing and TLS.
-            int expected = (int)Math.Min(Volatile.Read(ref _queuedBytes), MaxUnflushed);
+            int expected = _pieces.Count > 0 ? MaxUnflushed : (int)Math.Min(Volatile.Read(ref _queuedBytes), MaxUnflushed);
             _output?.Reserve(expected == 0 ? 0 : expected + (expected / 64) + 256);
-            while (writer.UnflushedBytes < MaxUnflushed && TryDequeue(out Message? message))
+            while (writer.UnflushedBytes < MaxUnflushed)
             {
-                Write(writer, message);
+                if (_pieces.TryDequeue(out ReadOnlyMemory<byte> piece))
+                {
+                    piece.Span.CopyTo(writer.GetSpan(piece.Length));
+                    writer.Advance(piece.Length);
+                }
+                else if (TryDequeue(out Message? message))
+                {
+                    Write(writer, message);
+                }
+                else
+                {
+                    break;
+                }
             }
 
             _sentBytes.Add(writer.UnflushedBytes);
@@ -289,6 +310,17 @@ internal sealed class OutgoingStream : IDisposable
         }
     }
 
+    private void Enqueue(IEnumerable<ReadOnlyMemory<byte>> pieces)
+    {
+        foreach (ReadOnlyMemory<byte> piece in pieces)
+        {
+            for (int start = 0; start < piece.Length; start += MaxPiece)
+            {
+                _pieces.Enqueue(piece.Slice(start, Math.Min(MaxPiece, piece.Length - start)));
+            }
+        }
+    }
+
     private void Write(PipeWriter writer, Message? message)
     {
         switch (message, _isAppendStream)
@@ -298,6 +330,9 @@ internal sealed class OutgoingStream : IDisposable
                 break;
             case (null, false):
                 MessageStreamCodec.WriteHeartbeat(writer);
+                break;
+            case (_, _) when SizeOf(message) > MaxUnflushed:
+                Enqueue(_isAppendStream ? _codec.EncodeInPieces(message) : MessageStreamCodec.EncodeInPieces(message));
                 break;
             case (_, true):
                 _codec.Write(writer, message);

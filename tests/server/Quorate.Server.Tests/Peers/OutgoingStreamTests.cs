@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.IO.Pipelines;
 using Quorate.Raft;
 using Quorate.Server.Operations;
@@ -16,6 +17,50 @@ public sealed class OutgoingStreamTests
         // TrySend writes on the calling thread only while the stream's own thread is idle, so keep sending until a write fails.
         Assert.True(SpinWait.SpinUntil(() => !stream.TrySend(new Message { Type = MessageType.Heartbeat }), 60_000));
         await Assert.ThrowsAsync<ArithmeticException>(() => running.WaitAsync(TimeSpan.FromSeconds(60)));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Large_messages_leave_in_pieces_and_arrive_in_order_with_small_ones(bool isAppendStream)
+    {
+        var random = new Random(1);
+        ulong index = 0;
+        Message[] sent = [Append(10), Append(1_500_000), Append(10), Append(0, 4095, 4096, 300_000, 7), Append(10)];
+        var pipe = new Pipe();
+        using var stream = new OutgoingStream(isAppendStream, new MemberMetrics().ClientSentBytes);
+        Assert.All(sent, message => Assert.True(stream.TrySend(message)));
+        Task running = stream.RunAsync(pipe.Writer, output: null, TimeProvider.System, CancellationToken.None);
+
+        var codec = new AppendStreamCodec();
+        List<Message> received = [];
+        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+        for (ReadOnlySequence<byte> bytes = default; received.Count < sent.Length;)
+        {
+            ReadOnlySequence<byte> flushed = (await pipe.Reader.ReadAsync(limit.Token)).Buffer;
+            Assert.InRange(flushed.Length, 1, 400_000);
+            bytes = new([.. bytes.ToArray(), .. flushed.ToArray()]);
+            pipe.Reader.AdvanceTo(flushed.End);
+            while (isAppendStream ? codec.TryRead(ref bytes, from: 0, to: 0, out Message? next)
+                : MessageStreamCodec.TryRead(ref bytes, out next))
+            {
+                received.AddRange(next is null ? [] : [next]);
+            }
+        }
+
+        stream.Dispose();
+        await running;
+        Assert.Equal(sent.Select(RaftWire.Encode), received.Select(RaftWire.Encode));
+
+        Message Append(params int[] sizes) => new()
+        {
+            Type = MessageType.App,
+            Term = 2,
+            LogTerm = 2,
+            Index = index,
+            Commit = index,
+            Entries = [.. sizes.Select(size => new Entry(2, ++index, EntryType.Normal, random.GetItems("abc"u8, size)))],
+        };
     }
 
     /// <summary>A writer that discards all bytes, but throws if it is called on the thread that created it.</summary>

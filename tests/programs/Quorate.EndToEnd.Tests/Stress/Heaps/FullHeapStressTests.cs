@@ -83,6 +83,10 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
         RangeResponse before = await CountAsync();
         await CompactAsync(host, before.Header.Revision);
 
+        // This watcher never reads its events.
+        using Connection watching = await SmallCluster.ConnectAsync(host);
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = watching.Watches.Watch();
+        await stream.RequestStream.WriteAsync(new() { CreateRequest = new() { Key = AllKeys.Key, RangeEnd = AllKeys.RangeEnd } });
         await Growth.RepeatAsync(90, number => _cluster.RequireAsync(_cluster.Members[number % 3].Host, async calls =>
             await calls.Kv.PutAsync(new()
             {
