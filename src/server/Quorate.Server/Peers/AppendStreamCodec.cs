@@ -61,6 +61,7 @@ internal sealed class AppendStreamCodec
     }
 
     /// <inheritdoc cref="MessageStreamCodec.EncodeInPieces"/>
+    /// <remarks>It always encodes the whole message, which a receiver accepts for any append.</remarks>
     public IEnumerable<ReadOnlyMemory<byte>> EncodeInPieces(Message message)
     {
         SetPosition(message);

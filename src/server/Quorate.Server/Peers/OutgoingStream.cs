@@ -190,7 +190,7 @@ internal sealed class OutgoingStream : IDisposable
         _failure?.Throw();
 
         // The stream was closed. A member that stops may have queued last messages, so send what the socket accepts without
-        // waiting.
+        // waiting. A large message is cut off, and its receiver treats it as lost.
         WriteSome();
     }
 
