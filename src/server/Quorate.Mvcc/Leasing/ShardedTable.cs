@@ -12,6 +12,12 @@ internal sealed class ShardedTable<TKey, TValue>(IEqualityComparer<TKey>? compar
     private const int ShardBits = 8;
 
     /// <summary>
+    /// Hash codes that differ only in this many low bits share a shard. Lease IDs usually come from a counter, so successive
+    /// grants then touch neighbouring memory, and the collector visits the leases in the order in which they lie on the heap.
+    /// </summary>
+    private const int RunBits = 10;
+
+    /// <summary>
     /// The number of unused entries that a shard may always keep, so that a small shard is not resized at each change.
     /// </summary>
     private const int Slack = 16;
@@ -80,8 +86,7 @@ internal sealed class ShardedTable<TKey, TValue>(IEqualityComparer<TKey>? compar
 
     private ref Dictionary<TKey, TValue>? ShardOf(TKey key) => ref ShardAt(comparer?.GetHashCode(key) ?? key.GetHashCode());
 
-    /// <summary>
-    /// Selects the shard by Fibonacci hashing, which spreads even consecutive hash codes evenly over the shards.
-    /// </summary>
-    private ref Dictionary<TKey, TValue>? ShardAt(int hash) => ref _shards[((uint)hash * 0x9E3779B9) >> (32 - ShardBits)];
+    /// <summary>Selects the shard by Fibonacci hashing, which spreads consecutive runs evenly over the shards.</summary>
+    private ref Dictionary<TKey, TValue>? ShardAt(int hash) =>
+        ref _shards[(((uint)hash >> RunBits) * 0x9E3779B9) >> (32 - ShardBits)];
 }
