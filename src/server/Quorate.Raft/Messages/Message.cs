@@ -44,6 +44,18 @@ public sealed class Message
     /// </summary>
     public ReadOnlyMemory<byte> Context { get; init; }
 
+    /// <summary>Returns the total length of the entries' data.</summary>
+    internal long CountEntryBytes()
+    {
+        long bytes = 0;
+        for (int index = Entries.Count - 1; index >= 0; index--)
+        {
+            bytes += Entries[index].Data.Length;
+        }
+
+        return bytes;
+    }
+
     public override string ToString()
     {
         string text = $"{Type} {From:x}->{To:x} term={Term} index={Index}/{LogTerm} commit={Commit}";

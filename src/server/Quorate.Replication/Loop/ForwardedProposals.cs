@@ -31,7 +31,7 @@ internal sealed class ForwardedProposals(MemberContext local, RaftNode node, Loc
         }
         else if (_held.Count < MaxHeld && _heldBytes < local.Options.MaxEntryBytes / 4)
         {
-            _heldBytes += Inbox.EntryBytesOf(message);
+            _heldBytes += message.CountEntryBytes();
             _held.Enqueue((message, _time.GetTimestamp()));
         }
     }
@@ -52,7 +52,7 @@ internal sealed class ForwardedProposals(MemberContext local, RaftNode node, Loc
                 continue;
             }
 
-            _heldBytes -= Inbox.EntryBytesOf(message);
+            _heldBytes -= message.CountEntryBytes();
             if (!mustWait)
             {
                 changes.StepForwarded(message);

@@ -40,17 +40,6 @@ internal sealed class Inbox
         set => Interlocked.Exchange(ref _awaitsApplied, value);
     }
 
-    public static long EntryBytesOf(Message message)
-    {
-        long bytes = 0;
-        for (int index = message.Entries.Count - 1; index >= 0; index--)
-        {
-            bytes += message.Entries[index].Data.Length;
-        }
-
-        return bytes;
-    }
-
     /// <param name="wake">False if the event can wait until the member loop runs for another reason.</param>
     public void Post(LoopEvent loopEvent, bool wake = true)
     {
@@ -104,7 +93,7 @@ internal sealed class Inbox
     /// </summary>
     public bool Receive(Message message)
     {
-        long bytes = EntryBytesOf(message), waiting = Volatile.Read(ref _entryBytes);
+        long bytes = message.CountEntryBytes(), waiting = Volatile.Read(ref _entryBytes);
         bool carriesWrites = bytes > 0 && message.Type is MessageType.App or MessageType.Prop;
         if (_messages.Count >= MaxMessagesWaiting || (carriesWrites && waiting > 0 && waiting >= MaxEntryBytes()))
         {
@@ -122,7 +111,7 @@ internal sealed class Inbox
     {
         if (_messages.TryDequeue(out Message? message))
         {
-            Interlocked.Add(ref _entryBytes, -EntryBytesOf(message));
+            Interlocked.Add(ref _entryBytes, -message.CountEntryBytes());
         }
 
         return message;

@@ -95,7 +95,7 @@ internal sealed class OutgoingStream : IDisposable
             }
 
             _queue.Enqueue(message);
-            _queuedBytes += SizeOf(message);
+            _queuedBytes += message.CountEntryBytes();
         }
 
         DeferredActionBatch.Do(_sendHere);
@@ -130,17 +130,6 @@ internal sealed class OutgoingStream : IDisposable
             _isClosed = true;
             Monitor.Pulse(_gate);
         }
-    }
-
-    private static long SizeOf(Message? message)
-    {
-        long size = 0;
-        for (int index = 0; index < message?.Entries.Count; index++)
-        {
-            size += message.Entries[index].Data.Length;
-        }
-
-        return size;
     }
 
     private void SendHere()
@@ -305,7 +294,7 @@ internal sealed class OutgoingStream : IDisposable
         lock (_gate)
         {
             bool hasNext = _queue.TryDequeue(out message);
-            _queuedBytes -= SizeOf(message);
+            _queuedBytes -= message?.CountEntryBytes() ?? 0;
             return hasNext;
         }
     }
@@ -331,7 +320,7 @@ internal sealed class OutgoingStream : IDisposable
             case (null, false):
                 MessageStreamCodec.WriteHeartbeat(writer);
                 break;
-            case (_, _) when SizeOf(message) > MaxUnflushed:
+            case (_, _) when message.CountEntryBytes() > MaxUnflushed:
                 Enqueue(_isAppendStream ? _codec.EncodeInPieces(message) : MessageStreamCodec.EncodeInPieces(message));
                 break;
             case (_, true):

@@ -17,7 +17,7 @@ public sealed class InboxTests
         Assert.True(Receive(MessageType.App, 5000));
         Assert.Equal(passes, Receive(type, bytes));
 
-        Assert.Equal(5000, Inbox.EntryBytesOf(_inbox.TryDequeueMessage()!));
+        Assert.Equal(5000, _inbox.TryDequeueMessage()!.Entries.Sum(entry => entry.Data.Length));
 
         Assert.True(Receive(type, bytes));
     }

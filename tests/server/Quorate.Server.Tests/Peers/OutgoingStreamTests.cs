@@ -49,7 +49,7 @@ public sealed class OutgoingStreamTests
         }
 
         stream.Dispose();
-        await running;
+        await running.WaitAsync(limit.Token);
         Assert.Equal(sent.Select(RaftWire.Encode), received.Select(RaftWire.Encode));
 
         Message Append(params int[] sizes) => new()
