@@ -275,15 +275,16 @@ public sealed class Lessor : IKeyLeases
     /// <summary>Returns the ids of all leases. On the leader they are sorted by remaining time.</summary>
     public IReadOnlyList<long> List()
     {
-        (TimeSpan Expiry, long Id)[] leases;
+        List<(TimeSpan Expiry, long Id)> leases;
         lock (_lock)
         {
-            leases = [.. _leases.Values.Select(lease => (lease.Expiry, lease.Id))];
+            leases = new(_leases.Count);
+            leases.AddRange(_leases.Values.Select(lease => (lease.Expiry, lease.Id)));
         }
 
         // Sort outside of the lock, because there may be a million leases.
-        Array.Sort(leases);
-        return Array.ConvertAll(leases, lease => lease.Id);
+        leases.Sort();
+        return leases.ConvertAll(lease => lease.Id);
     }
 
     /// <summary>

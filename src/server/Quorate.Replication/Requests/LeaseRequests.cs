@@ -109,7 +109,8 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
         }
 
         var response = new LeaseTimeToLiveResponse { ID = id, TTL = lease.RemainingTtl, GrantedTTL = lease.GrantedTtl };
-        response.Keys.AddRange(lease.Keys.Select(key => ByteString.CopyFrom(key)));
+        response.Keys.Capacity = lease.Keys.Count;
+        response.Keys.AddRange(lease.Keys.Select(key => UnsafeByteOperations.UnsafeWrap(key)));
         return response;
     }
 

@@ -14,6 +14,9 @@ internal sealed class LeaseHandler(IMember member)
 {
     private const string Malformed = "error unmarshalling request";
 
+    /// <summary>The most bytes per write. The connection buffers a whole write, and a lease may have very many keys.</summary>
+    private const int MaxPiece = 60 * 1024;
+
     public Task RenewLeaseAsync(HttpContext context) => ServeAsync(context, notLeaderStatus: 400, async body =>
     {
         LeaseKeepAliveRequest request = LeaseKeepAliveRequest.Parser.ParseFrom(body);
@@ -91,6 +94,10 @@ internal sealed class LeaseHandler(IMember member)
     private static async Task WriteAsync(HttpContext context, string type, byte[] body)
     {
         (context.Response.ContentType, context.Response.ContentLength) = (type, body.Length);
-        await context.Response.Body.WriteAsync(body, context.RequestAborted);
+        for (int start = 0; start < body.Length; start += MaxPiece)
+        {
+            ReadOnlyMemory<byte> piece = body.AsMemory(start, Math.Min(MaxPiece, body.Length - start));
+            await context.Response.Body.WriteAsync(piece, context.RequestAborted);
+        }
     }
 }

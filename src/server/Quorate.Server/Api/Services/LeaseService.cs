@@ -15,6 +15,12 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     private const long GrantCost = 64;
     private const int KeysInStep = 256;
 
+    /// <summary>The bytes of the object for one lease or key in a response, and of the references to it.</summary>
+    private const long ItemSize = 48;
+
+    /// <summary>How often a follower holds the keys of the leader's response: as received, as parsed, and as sent on.</summary>
+    private const int ForwardedCopies = 3;
+
     private readonly PipelinedStreamHandler _renewals = new();
 
     public override async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
@@ -65,7 +71,10 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         if (request.Keys)
         {
-            await services.AccountOf(context).StartJob().TurnAsync();
+            Job job = services.AccountOf(context).StartJob();
+            await job.TurnAsync();
+            await AdmitAsync(context, CheckRoomForKeys(request.ID)).ConfigureAwait(false);
+            await job.TurnAsync();
         }
 
         LeaseTimeToLiveResponse response = await services.Member
@@ -83,13 +92,22 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     public override async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, ServerCallContext context)
     {
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        await AdmitAsync(context, ItemSize * services.Member.Leases.Count).ConfigureAwait(false);
         var response = new LeaseLeasesResponse { Header = services.Header() };
         Job job = services.AccountOf(context).StartJob();
         await job.TurnAsync();
         context.CancellationToken.ThrowIfCancellationRequested();
-        foreach (long id in services.Member.Leases.List())
+        IReadOnlyList<long> ids = services.Member.Leases.List();
+        response.Leases.Capacity = ids.Count;
+        foreach (long id in ids)
         {
-            await job.TurnAsync();
+            if (!job.IsCompleted)
+            {
+                await job.TurnAsync();
+                context.CancellationToken.ThrowIfCancellationRequested();
+                (context as ClientCall)?.Memory.TouchTicket();
+            }
+
             if (services.Member.Auth.IsRestricted(caller?.Username) && services.Member.Leases.Find(id) is LeaseInfo lease)
             {
                 services.Member.Auth.CheckKeys(caller, lease.Keys, writes: false);
@@ -99,6 +117,22 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         }
 
         return response;
+    }
+
+    /// <summary>
+    /// Waits for room for a response that grows with the data. The bytes are not charged: they may exceed the budget of a full
+    /// member, whose operator needs these lists. Such calls are admitted one at a time.
+    /// </summary>
+    private static Task AdmitAsync(ServerCallContext context, long bytes) =>
+        (context as ClientCall)?.AdmitAsync(bytes) ?? Task.CompletedTask;
+
+    /// <summary>Returns the bytes that listing the keys of a lease takes. Throws if even one such list does not fit.</summary>
+    private long CheckRoomForKeys(long lease)
+    {
+        long copies = services.Member.Leases.IsPrimary ? 1 : ForwardedCopies;
+        long bytes = services.Member.Leases.Find(lease)?.Keys.Sum(key => copies * (ItemSize + key.Length)) ?? 0;
+        long room = Math.Max(services.Member.Options.Heap.RoomFor(HeapConsumer.Calls), services.Member.Options.MaxRequestBytes);
+        return bytes <= room ? bytes : throw MemoryBudgetError.Error();
     }
 
     /// <summary>

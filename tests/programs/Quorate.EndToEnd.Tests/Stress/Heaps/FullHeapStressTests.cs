@@ -48,6 +48,7 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
             Array.ForEach(members, member => member.Restart());
             Assert.Equal(full.Count, (await CountAsync()).Count);
         });
+        await StepAsync("lease lists", () => Task.WhenAll(members.Select(member => ListLeasesAsync(member.Host))));
         await StepAsync("snapshot", () => SendSnapshotAsync(members[1], host));
         await StepAsync("replacement", async () =>
         {
@@ -87,6 +88,8 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
         using Connection watching = await SmallCluster.ConnectAsync(host);
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = watching.Watches.Watch();
         await stream.RequestStream.WriteAsync(new() { CreateRequest = new() { Key = AllKeys.Key, RangeEnd = AllKeys.RangeEnd } });
+        Assert.True(await stream.ResponseStream.MoveNext().WaitAsync(TimeSpan.FromMinutes(1)));
+        Assert.True(stream.ResponseStream.Current is { Created: true, Canceled: false });
         await Growth.RepeatAsync(90, number => _cluster.RequireAsync(_cluster.Members[number % 3].Host, async calls =>
             await calls.Kv.PutAsync(new()
             {
@@ -118,6 +121,21 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
         Assert.Single(all.Select(response => (response.Count, response.Header.Revision)).Distinct());
         return all[0];
     }
+
+    /// <summary>Asks for many large responses at once. Each may be refused, but none may exhaust the heap.</summary>
+    private Task ListLeasesAsync(Host host) => _cluster.RequireAsync(host, calls => Growth.RepeatAsync(24, async number =>
+    {
+        try
+        {
+            Task list = number % 2 == 0 ? calls.Leases.LeaseLeasesAsync(new()).ResponseAsync
+                : calls.Leases.LeaseTimeToLiveAsync(new() { ID = 1, Keys = true }).ResponseAsync;
+            await list;
+        }
+        catch (RpcException error) when (error.StatusCode is not (StatusCode.Unavailable or StatusCode.Unauthenticated))
+        {
+            Assert.Contains("the memory for requests and responses is used up", error.Status.Detail);
+        }
+    }));
 
     /// <summary>A stopped member misses more entries than the others keep, so it loads a second index beside its own.</summary>
     private async Task SendSnapshotAsync(ClusterMember member, Host other)
