@@ -1,6 +1,5 @@
 using Quorate.Raft;
 using Quorate.Replication.Context;
-using Quorate.Replication.Queues;
 
 namespace Quorate.Replication.Loop;
 
