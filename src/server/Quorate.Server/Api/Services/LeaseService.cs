@@ -18,8 +18,8 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     /// <summary>The bytes of the object for one lease or key in a response, and of the references to it.</summary>
     private const long ItemSize = 48;
 
-    /// <summary>How often a follower holds the keys of the leader's response: as received, as parsed, and as sent on.</summary>
-    private const int ForwardedCopies = 3;
+    /// <summary>About how often a response is in memory if it is parsed from the leader's, or converted to JSON.</summary>
+    private const int ConvertedCopies = 3;
 
     private readonly PipelinedStreamHandler _renewals = new();
 
@@ -71,10 +71,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
         if (request.Keys)
         {
-            Job job = services.AccountOf(context).StartJob();
-            await job.TurnAsync();
-            await AdmitAsync(context, CheckRoomForKeys(request.ID)).ConfigureAwait(false);
-            await job.TurnAsync();
+            await AdmitKeysAsync(context, request.ID).ConfigureAwait(false);
         }
 
         LeaseTimeToLiveResponse response = await services.Member
@@ -83,6 +80,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         if (request.Keys)
         {
             services.Member.Auth.CheckKeys(caller, response.Keys.Select(key => key.ToByteArray()), writes: false);
+            EndAdmission(context);
         }
 
         response.Header = services.Header();
@@ -116,6 +114,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
             response.Leases.Add(new LeaseStatus { ID = id });
         }
 
+        EndAdmission(context);
         return response;
     }
 
@@ -126,13 +125,24 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     private static Task AdmitAsync(ServerCallContext context, long bytes) =>
         (context as ClientCall)?.AdmitAsync(bytes) ?? Task.CompletedTask;
 
-    /// <summary>Returns the bytes that listing the keys of a lease takes. Throws if even one such list does not fit.</summary>
-    private long CheckRoomForKeys(long lease)
+    /// <summary>Lets the next call in, so that none waits for a slow reader. The budget counts the encoded response.</summary>
+    private static void EndAdmission(ServerCallContext context) => (context as ClientCall)?.Memory.ReturnTicket();
+
+    /// <summary>Waits until a call may list the keys of a lease. Throws if the list does not fit into the free heap.</summary>
+    private async Task AdmitKeysAsync(ServerCallContext context, long lease)
     {
-        long copies = services.Member.Leases.IsPrimary ? 1 : ForwardedCopies;
+        Job job = services.AccountOf(context).StartJob();
+        await job.TurnAsync();
+        long copies = services.Member.Leases.IsPrimary && context is GrpcCall ? 1 : ConvertedCopies;
         long bytes = services.Member.Leases.Find(lease)?.Keys.Sum(key => copies * (ItemSize + key.Length)) ?? 0;
-        long room = Math.Max(services.Member.Options.Heap.RoomFor(HeapConsumer.Calls), services.Member.Options.MaxRequestBytes);
-        return bytes <= room ? bytes : throw MemoryBudgetError.Error();
+        await AdmitAsync(context, bytes).ConfigureAwait(false);
+        await job.TurnAsync();
+        HeapPlan heap = services.Member.Options.Heap;
+        long free = heap.RoomFor(HeapConsumer.Calls) - heap.SizeOf(HeapConsumer.Calls);
+        if (bytes > Math.Max(free, services.Member.Options.MaxRequestBytes))
+        {
+            throw MemoryBudgetError.Error();
+        }
     }
 
     /// <summary>
