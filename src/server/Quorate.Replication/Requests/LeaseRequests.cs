@@ -110,6 +110,8 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
 
         var response = new LeaseTimeToLiveResponse { ID = id, TTL = lease.RemainingTtl, GrantedTTL = lease.GrantedTtl };
         response.Keys.Capacity = lease.Keys.Count;
+
+        // The bytes of a leased key never change, so the response can share them.
         response.Keys.AddRange(lease.Keys.Select(key => UnsafeByteOperations.UnsafeWrap(key)));
         return response;
     }

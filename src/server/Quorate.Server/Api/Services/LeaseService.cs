@@ -101,6 +101,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         {
             if (!job.IsCompleted)
             {
+                // The turn has ended. Report progress, or the ticket would count as stalled and let another list in.
                 await job.TurnAsync();
                 context.CancellationToken.ThrowIfCancellationRequested();
                 (context as ClientCall)?.Memory.TouchTicket();
@@ -120,7 +121,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
 
     /// <summary>
     /// Waits for room for a response that grows with the data. The bytes are not charged: they may exceed the budget of a full
-    /// member, whose operator needs these lists. Such calls are admitted one at a time.
+    /// member, whose operator needs these lists. Calls that exceed it are admitted one at a time.
     /// </summary>
     private static Task AdmitAsync(ServerCallContext context, long bytes) =>
         (context as ClientCall)?.AdmitAsync(bytes) ?? Task.CompletedTask;
