@@ -127,7 +127,7 @@ internal sealed class RangeScan(MovableReadHold read, RangeRequest request, Read
         long? total = CountByIndex(start, below);
         bool isPage = wanted is > 0 and < long.MaxValue && position.IsWholeRevision;
         byte[]? firstOfBatch = null, firstOfNextPage = null;
-        int visited = 0, batchSize = FirstBatch;
+        int work = 0, batchSize = FirstBatch;
         foreach (FoundKey key in read.Index.Range(start, below))
         {
             if (total is not null && (found >= wanted || More))
@@ -141,7 +141,7 @@ internal sealed class RangeScan(MovableReadHold read, RangeRequest request, Read
                 firstOfNextPage = found == wanted ? key.Key : null;
                 if (ranking is not null)
                 {
-                    yield return ranking.Add(key, revision);
+                    work += ranking.Add(key, revision);
                 }
                 else
                 {
@@ -150,11 +150,11 @@ internal sealed class RangeScan(MovableReadHold read, RangeRequest request, Read
                 }
             }
 
-            if (++visited == batchSize)
+            if (++work >= batchSize)
             {
                 Flush(batch, firstOfBatch);
-                yield return visited;
-                (visited, batchSize, firstOfBatch) = (0, Batch, null);
+                yield return work;
+                (work, batchSize, firstOfBatch) = (0, Batch, null);
             }
         }
 
@@ -165,7 +165,7 @@ internal sealed class RangeScan(MovableReadHold read, RangeRequest request, Read
             pages.Add(position.Main, firstOfNextPage, below, Count - Limit);
         }
 
-        yield return visited;
+        yield return work;
     }
 
     /// <summary>
