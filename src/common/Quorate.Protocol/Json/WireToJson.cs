@@ -18,51 +18,60 @@ internal static class WireToJson
     {
         var input = new CodedInputStream(bytes);
         FieldDescriptor? open = null;
-        uint tag;
-        while ((tag = input.ReadTag()) != 0)
+        while (TryWriteField(writer, input, type, ref open))
         {
-            FieldDescriptor? field = type.FindFieldByNumber(WireFormat.GetTagFieldNumber(tag));
-            if (field != open && open is not null)
-            {
-                writer.WriteEndArray();
-                open = null;
-            }
-
-            if (field is null)
-            {
-                input.SkipLastField();
-                continue;
-            }
-
-            if (field != open)
-            {
-                writer.WritePropertyName(field.Name);
-                if (field.IsRepeated)
-                {
-                    writer.WriteStartArray();
-                    open = field;
-                }
-            }
-
-            bool isNumber = field.FieldType is not (FieldType.Message or FieldType.Bytes or FieldType.String);
-            if (field.IsRepeated && isNumber && WireFormat.GetTagWireType(tag) == WireFormat.WireType.LengthDelimited)
-            {
-                var packed = new CodedInputStream(input.ReadBytes().ToByteArray());
-                while (!packed.IsAtEnd)
-                {
-                    Value(writer, packed, field);
-                }
-            }
-            else
-            {
-                Value(writer, input, field);
-            }
         }
+    }
 
-        if (open is not null)
+    /// <summary>Writes the next field, or the next element of a repeated field. Returns false at the message's end.</summary>
+    /// <param name="open">The repeated field whose JSON array is open. It must be null before the first field.</param>
+    public static bool TryWriteField(Utf8JsonWriter writer, CodedInputStream input, MessageDescriptor type,
+        ref FieldDescriptor? open)
+    {
+        uint tag = input.ReadTag();
+        FieldDescriptor? field = tag == 0 ? null : type.FindFieldByNumber(WireFormat.GetTagFieldNumber(tag));
+        if (field != open && open is not null)
         {
             writer.WriteEndArray();
+            open = null;
         }
+
+        if (tag == 0)
+        {
+            return false;
+        }
+
+        if (field is null)
+        {
+            input.SkipLastField();
+            return true;
+        }
+
+        if (field != open)
+        {
+            writer.WritePropertyName(field.Name);
+            if (field.IsRepeated)
+            {
+                writer.WriteStartArray();
+                open = field;
+            }
+        }
+
+        bool isNumber = field.FieldType is not (FieldType.Message or FieldType.Bytes or FieldType.String);
+        if (field.IsRepeated && isNumber && WireFormat.GetTagWireType(tag) == WireFormat.WireType.LengthDelimited)
+        {
+            var packed = new CodedInputStream(input.ReadBytes().ToByteArray());
+            while (!packed.IsAtEnd)
+            {
+                Value(writer, packed, field);
+            }
+        }
+        else
+        {
+            Value(writer, input, field);
+        }
+
+        return true;
     }
 
     public static void Write(Utf8JsonWriter writer, byte[] bytes, MessageDescriptor type)

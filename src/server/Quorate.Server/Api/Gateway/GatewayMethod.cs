@@ -52,11 +52,6 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     /// </summary>
     private const int LargeSize = 16 * 1024;
 
-    /// <summary>
-    /// The number of copies of a response that are assumed to be in memory while it is converted to JSON and sent.
-    /// </summary>
-    private const int Copies = 4;
-
     private readonly Func<byte[], TRequest> _parse;
 
     protected GatewayMethod(Method<TRequest, TResponse> method, MethodCallTelemetry recorder)
@@ -133,48 +128,51 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     /// Converts a response to JSON and writes it in pieces, as fast as the client receives them. For a stream, the JSON is
     /// wrapped in a line <c>{"result":…}</c>. The caller must flush the last piece.
     /// </summary>
-    protected async Task WriteAsync(HttpContext http, GatewayCallContext call, TResponse response, CancellationToken cancellation)
+    /// <remarks>Only the encoded response waits for the client. Its objects take several times as much memory.</remarks>
+    protected Task WriteAsync(HttpContext http, GatewayCallContext call, TResponse response, CancellationToken cancellation) =>
+        WriteAsync(http, call, ((IMessage)response).ToByteArray(), ((IMessage)response).Descriptor, cancellation);
+
+    private async Task WriteAsync(HttpContext http, GatewayCallContext call, byte[] response, MessageDescriptor type,
+        CancellationToken cancellation)
     {
-        var message = (IMessage)response;
-        long size = message.CalculateSize();
-        using Reservation? held = size > LargeSize ? call.ReserveOutput() : null;
+        using Reservation? held = response.Length > LargeSize ? call.ReserveOutput() : null;
         if (held is not null)
         {
-            if (!held.TryAdd(Math.Min(Copies * size, call.Account.Budget.Limit / 4)))
-            {
-                throw MemoryBudgetError.Error();
-            }
-
+            Reserve(response.Length);
             await call.Account.StartJob().TurnAsync();
             cancellation.ThrowIfCancellationRequested();
         }
 
-        Recorder.Sent(call, size);
-        BeginAnswer(http, call);
-        ReadOnlyMemory<byte> rest = Convert(message);
-        HttpChunkFraming.BeginMessage(http, rest.Length);
-        await call.WritePiecesAsync(() =>
-        {
-            int count = Math.Min(rest.Length, 2 * LargeSize);
-            http.Response.BodyWriter.Write(rest.Span[..count]);
-            rest = rest[count..];
-            held?.Touch();
-            return !rest.IsEmpty;
-        }, cancellation);
-        HttpChunkFraming.EndMessage(http);
-    }
+        using var json = new MessageJsonBuffer(response, type, isWhole: !Recorder.IsUnary);
 
-    private ReadOnlyMemory<byte> Convert(IMessage message)
-    {
-        var json = new ArrayBufferWriter<byte>();
-        json.Write(Recorder.IsUnary ? default : LineStart);
-        using (var writer = new Utf8JsonWriter(json, JsonOptions))
+        // The text raises the reservation to at most a quarter of the budget, so that JSON can carry whatever gRPC can.
+        Reserve(held is null ? 0 : Math.Clamp((call.Account.Budget.Limit / 4) - response.Length, 0, json.Capacity));
+        Recorder.Sent(call, response.Length);
+        BeginAnswer(http, call);
+        if (!Recorder.IsUnary)
         {
-            WireToJson.Write(writer, message);
+            HttpChunkFraming.BeginMessage(http, LineStart.Length + json.Length + LineEnd.Length);
+            http.Response.BodyWriter.Write(LineStart);
         }
 
-        json.Write(Recorder.IsUnary ? default : LineEnd);
-        return json.WrittenMemory;
+        await call.WritePiecesAsync(() =>
+        {
+            held?.Touch();
+            return json.WritePiece(http.Response.BodyWriter);
+        }, cancellation);
+        if (!Recorder.IsUnary)
+        {
+            http.Response.BodyWriter.Write(LineEnd);
+            HttpChunkFraming.EndMessage(http);
+        }
+
+        void Reserve(long bytes)
+        {
+            if (held?.TryAdd(bytes) == false)
+            {
+                throw MemoryBudgetError.Error();
+            }
+        }
     }
 
     /// <summary>

@@ -16,8 +16,7 @@ internal sealed class UnaryGatewayMethod<TRequest, TResponse>(
     public override async Task CallAsync(HttpContext http, GatewayCallContext call, GatewayLimits limits)
     {
         TRequest request = await ReadRequestAsync(http, call, limits);
-        TResponse response = await handler(request, call);
-        await WriteAsync(http, call, response, call.CancellationToken);
+        await WriteAsync(http, call, await handler(request, call), call.CancellationToken);
         await call.FlushAsync(call.CancellationToken);
     }
 }
