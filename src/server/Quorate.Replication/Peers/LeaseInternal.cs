@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using Google.Protobuf;
 using Quorate.Protocol;
+using Quorate.Protocol.Leases;
 
 namespace Quorate.Server.Replication;
 
@@ -11,45 +12,16 @@ namespace Quorate.Server.Replication;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public static class LeaseInternal
 {
-    private const uint FieldOne = 10;
-
-    public static byte[] EncodeRequest(long id, bool withKeys) => Wrap(new LeaseTimeToLiveRequest { ID = id, Keys = withKeys });
+    public static byte[] EncodeRequest(long id, bool withKeys) =>
+        new LeaseInternalRequest { LeaseTimeToLiveRequest = new() { ID = id, Keys = withKeys } }.ToByteArray();
 
     /// <summary>Throws <see cref="InvalidProtocolBufferException"/> if the body is malformed.</summary>
-    public static LeaseTimeToLiveRequest DecodeRequest(byte[] body) => LeaseTimeToLiveRequest.Parser.ParseFrom(Unwrap(body));
+    public static LeaseTimeToLiveRequest DecodeRequest(byte[] body) =>
+        LeaseInternalRequest.Parser.ParseFrom(body).LeaseTimeToLiveRequest ?? new();
 
-    public static byte[] EncodeResponse(LeaseTimeToLiveResponse response) => Wrap(response);
+    public static byte[] EncodeResponse(LeaseTimeToLiveResponse response) =>
+        new LeaseInternalResponse { LeaseTimeToLiveResponse = response }.ToByteArray();
 
-    public static LeaseTimeToLiveResponse DecodeResponse(byte[] body) => LeaseTimeToLiveResponse.Parser.ParseFrom(Unwrap(body));
-
-    private static byte[] Wrap(IMessage message)
-    {
-        using var stream = new MemoryStream();
-        using (var output = new CodedOutputStream(stream, leaveOpen: true))
-        {
-            output.WriteTag(FieldOne);
-            output.WriteMessage(message);
-        }
-
-        return stream.ToArray();
-    }
-
-    private static ByteString Unwrap(byte[] body)
-    {
-        var input = new CodedInputStream(body);
-        ByteString content = ByteString.Empty;
-        while (input.ReadTag() is var tag && tag != 0)
-        {
-            if (tag == FieldOne)
-            {
-                content = input.ReadBytes();
-            }
-            else
-            {
-                input.SkipLastField();
-            }
-        }
-
-        return content;
-    }
+    public static LeaseTimeToLiveResponse DecodeResponse(byte[] body) =>
+        LeaseInternalResponse.Parser.ParseFrom(body).LeaseTimeToLiveResponse ?? new();
 }

@@ -1,8 +1,10 @@
+using System.Buffers;
+using System.IO.Pipelines;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
-using Quorate.Protocol.Leases;
+using Quorate.Protocol.Wire;
 using Quorate.Replication.Requests;
 using Quorate.Server.Replication;
 using static Quorate.Server.Peers.PeerHttpHelpers;
@@ -13,9 +15,7 @@ namespace Quorate.Server.Peers;
 internal sealed class LeaseHandler(IMember member)
 {
     private const string Malformed = "error unmarshalling request";
-
-    /// <summary>The most bytes per write. The connection buffers a whole write, and a lease may have very many keys.</summary>
-    private const int MaxPiece = 60 * 1024;
+    private const string Protobuf = "application/protobuf";
 
     public Task RenewLeaseAsync(HttpContext context) => ServeAsync(context, notLeaderStatus: 400, async body =>
     {
@@ -27,7 +27,7 @@ internal sealed class LeaseHandler(IMember member)
             return;
         }
 
-        await WriteProtobufAsync(context, new LeaseKeepAliveResponse { ID = request.ID, TTL = ttl.Value });
+        await WriteAsync(context, Protobuf, new LeaseKeepAliveResponse { ID = request.ID, TTL = ttl.Value }.ToByteArray());
     });
 
     public Task RenewLeasesAsync(HttpContext context) => ServeAsync(context, notLeaderStatus: 400, async body =>
@@ -44,18 +44,17 @@ internal sealed class LeaseHandler(IMember member)
 
     public Task LeaseTimeToLiveAsync(HttpContext context) => ServeAsync(context, notLeaderStatus: 500, async body =>
     {
-        LeaseTimeToLiveRequest request = LeaseInternalRequest.Parser.ParseFrom(body).LeaseTimeToLiveRequest
-            ?? new LeaseTimeToLiveRequest();
-        LeaseTimeToLiveResponse response = await member.LocalLeaseTimeToLiveAsync(request.ID, request.Keys,
+        LeaseTimeToLiveRequest request = LeaseInternal.DecodeRequest(body);
+        LeaseTimeToLiveResponse response = await member.LocalLeaseTimeToLiveAsync(request.ID, withKeys: false,
             context.RequestAborted);
-        if (response.TTL == -1 && response.GrantedTTL == 0)
+        if (response is { TTL: -1, GrantedTTL: 0 } || member.Leases.Find(request.ID, request.Keys) is not { } lease)
         {
             await ErrorAsync(context, 404, "lease not found");
             return;
         }
 
         response.Header = new ResponseHeader();
-        await WriteProtobufAsync(context, new LeaseInternalResponse { LeaseTimeToLiveResponse = response });
+        await WriteWithKeysAsync(context, response, lease.Keys);
     });
 
     private static async Task ServeAsync(HttpContext context, int notLeaderStatus, Func<byte[], Task> respond)
@@ -88,16 +87,35 @@ internal sealed class LeaseHandler(IMember member)
         }
     }
 
-    private static Task WriteProtobufAsync(HttpContext context, IMessage message) =>
-        WriteAsync(context, "application/protobuf", message.ToByteArray());
-
-    private static async Task WriteAsync(HttpContext context, string type, byte[] body)
+    private static Task WriteAsync(HttpContext context, string type, byte[] body)
     {
         (context.Response.ContentType, context.Response.ContentLength) = (type, body.Length);
-        for (int start = 0; start < body.Length; start += MaxPiece)
+        return context.Response.Body.WriteAsync(body, context.RequestAborted).AsTask();
+    }
+
+    /// <summary>
+    /// Writes the response to a TTL query, and encodes the keys only as fast as the follower receives them. No memory budget
+    /// covers requests from peers, so each may hold no more than its references to the keys.
+    /// </summary>
+    private static async Task WriteWithKeysAsync(HttpContext context, LeaseTimeToLiveResponse head, IReadOnlyList<byte[]> keys)
+    {
+        const byte ResponseTag = (1 << 3) | 2, KeyTag = (5 << 3) | 2;
+        int size = head.CalculateSize() + keys.Sum(key => WireFieldWriter.NestedSize(key.Length)), unflushed = 0;
+        (context.Response.ContentType, context.Response.ContentLength) = (Protobuf, WireFieldWriter.NestedSize(size));
+        PipeWriter output = context.Response.BodyWriter;
+        output.Advance(WireFieldWriter.Prefix(output.GetSpan(WireFieldWriter.MaxField), ResponseTag, size));
+        head.WriteTo(output);
+        foreach (byte[] key in keys)
         {
-            ReadOnlyMemory<byte> piece = body.AsMemory(start, Math.Min(MaxPiece, body.Length - start));
-            await context.Response.Body.WriteAsync(piece, context.RequestAborted);
+            output.Advance(WireFieldWriter.Prefix(output.GetSpan(WireFieldWriter.MaxField), KeyTag, key.Length));
+            output.Write(key);
+            if ((unflushed += WireFieldWriter.NestedSize(key.Length)) >= OutgoingStream.MaxPiece)
+            {
+                await output.FlushAsync(context.RequestAborted);
+                unflushed = 0;
+            }
         }
+
+        await output.FlushAsync(context.RequestAborted);
     }
 }

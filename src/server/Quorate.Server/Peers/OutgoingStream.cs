@@ -18,7 +18,7 @@ internal sealed class OutgoingStream : IDisposable
     private const int MaxUnflushed = 256 * 1024;
 
     /// <summary>The most bytes of a large message per write. With their HTTP framing, they fit a buffer of 64 KiB.</summary>
-    private const int MaxPiece = 60 * 1024;
+    internal const int MaxPiece = 60 * 1024;
 
     /// <summary>
     /// A thread that calls <c>TrySend</c> writes the queue itself only if it has at most this many messages. Writing more would

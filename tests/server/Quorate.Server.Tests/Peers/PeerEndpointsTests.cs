@@ -1,7 +1,10 @@
+using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
+using Quorate.Protocol;
 using Quorate.Replication.Tests.Members;
 using Quorate.Server.Peers;
 using Quorate.Server.Replication;
+using Member = Quorate.Server.Replication.Member;
 
 namespace Quorate.Server.Tests.Peers;
 
@@ -29,5 +32,32 @@ public sealed class PeerEndpointsTests
         await transport.StopAsync();
 
         Assert.Equal((405, allowHeader), (call.Response.StatusCode, call.Response.Headers.Allow.ToString()));
+    }
+
+    [Fact]
+    public void The_leader_sends_the_keys_of_a_lease_without_making_a_copy_of_all_of_them()
+    {
+        var cluster = VirtualCluster.Started("a");
+        Member member = cluster[0].Running;
+        ByteString[] keys = [.. Enumerable.Range(0, 200).Select(number => ByteString.CopyFromUtf8($"{number:D10000}"))];
+        Propose(new() { LeaseGrant = new() { ID = 7, TTL = 3600 } });
+        Array.ForEach(keys, key => Propose(new() { Put = new() { Key = key, Lease = 7 } }));
+        using var body = new MemoryStream(capacity: 4 << 20);
+        var call = new DefaultHttpContext
+        {
+            Request = { Method = "POST", Body = new MemoryStream(LeaseInternal.EncodeRequest(7, withKeys: true)) },
+            Response = { Body = body },
+        };
+
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        cluster.Wait(new LeaseHandler(member).LeaseTimeToLiveAsync(call));
+        long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+
+        LeaseTimeToLiveResponse response = LeaseInternal.DecodeResponse(body.ToArray());
+        Assert.Equal((7, 3600, body.Length), (response.ID, response.GrantedTTL, call.Response.ContentLength));
+        Assert.Equal(keys, response.Keys.OrderBy(key => key.ToStringUtf8(), StringComparer.Ordinal));
+        Assert.InRange(allocated, 0, body.Length / 2);
+
+        void Propose(InternalRaftRequest request) => cluster.Wait(member.ProposeAsync(request, default).AsTask());
     }
 }

@@ -18,9 +18,6 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     /// <summary>The bytes of the object for one lease or key in a response, and of the references to it.</summary>
     private const long ItemSize = 48;
 
-    /// <summary>About how often a response is in memory if it is parsed from the leader's, or converted to JSON.</summary>
-    private const int ConvertedCopies = 3;
-
     private readonly PipelinedStreamHandler _renewals = new();
 
     public override async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
@@ -134,8 +131,10 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     {
         Job job = services.AccountOf(context).StartJob();
         await job.TurnAsync();
-        long copies = services.Member.Leases.IsPrimary && context is GrpcCall ? 1 : ConvertedCopies;
-        long bytes = services.Member.Leases.Find(lease)?.Keys.Sum(key => copies * (ItemSize + key.Length)) ?? 0;
+
+        // A follower also buffers the leader's response, and parses each key into an array of its own.
+        (long overhead, long copies) = services.Member.Leases.IsPrimary ? (ItemSize, 1) : (2 * ItemSize, 3);
+        long bytes = services.Member.Leases.Find(lease)?.Keys.Sum(key => overhead + (copies * key.Length)) ?? 0;
         await AdmitAsync(context, bytes).ConfigureAwait(false);
         await job.TurnAsync();
         HeapPlan heap = services.Member.Options.Heap;
