@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Text;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
+using Quorate.Protocol.Wire;
 
 namespace Quorate.Replication.Applying;
 
@@ -17,10 +18,10 @@ internal static class ProtobufLogText
 
     public static string Of(IMessage? message) => message is null ? "" : Of(message.ToByteArray(), message.Descriptor);
 
-    private static string Of(byte[] bytes, MessageDescriptor type)
+    private static string Of(ArraySegment<byte> bytes, MessageDescriptor type)
     {
         var text = new StringBuilder();
-        var input = new CodedInputStream(bytes);
+        var input = new CodedInputStream(bytes.Array, bytes.Offset, bytes.Count);
         uint tag;
         while ((tag = input.ReadTag()) != 0)
         {
@@ -28,8 +29,8 @@ internal static class ProtobufLogText
             {
                 text.Append(text.Length > 0 ? " " : "").Append(field.Name);
                 _ = field is { FieldType: FieldType.Bytes, Name: "value" }
-                    ? text.Append(CultureInfo.InvariantCulture, $"_size:{input.ReadBytes().Length}")
-                    : text.Append(':').Append(Value(input, field));
+                    ? text.Append(CultureInfo.InvariantCulture, $"_size:{ReadContent(input, bytes.Array!).Count}")
+                    : text.Append(':').Append(Value(input, bytes.Array!, field));
             }
             else
             {
@@ -40,9 +41,18 @@ internal static class ProtobufLogText
         return text.ToString();
     }
 
-    private static string Value(CodedInputStream input, FieldDescriptor field) => field.FieldType switch
+    /// <summary>Reads a field that has a length without copying it, because slow writes are often large ones.</summary>
+    private static ArraySegment<byte> ReadContent(CodedInputStream input, byte[] buffer)
     {
-        FieldType.Message => $"{{{Of(input.ReadBytes().ToByteArray(), field.MessageType)}}}",
+        int position = (int)input.Position;
+        input.SkipLastField();
+        _ = Varint.TryRead(buffer, ref position, out ulong length);
+        return new(buffer, position, (int)length);
+    }
+
+    private static string Value(CodedInputStream input, byte[] buffer, FieldDescriptor field) => field.FieldType switch
+    {
+        FieldType.Message => $"{{{Of(ReadContent(input, buffer), field.MessageType)}}}",
         FieldType.Bytes or FieldType.String => Quoted(input.ReadBytes()),
         FieldType.Bool => input.ReadBool() ? "true" : "false",
         FieldType.Enum when input.ReadEnum() is var number =>
