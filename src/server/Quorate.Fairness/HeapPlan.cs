@@ -31,6 +31,12 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// <summary>The bytes of heap that an idle member holds, including the garbage collector's own tables.</summary>
     private const long BaseBytes = 12 * MiB;
 
+    /// <summary>
+    /// The bytes that batches and the log leave free before they grow beyond their minimum. Large entries need them: each part
+    /// may pass its limit by one entry, and the buffers for the WAL, peers and snapshots each hold one that no part counts.
+    /// </summary>
+    private const long TransitBytes = 16 * MiB;
+
     /// <summary>The bytes of its container's memory that a busy process needs in addition to data and clients.</summary>
     private const long ContainerBaseBytes = 48 * MiB;
 
@@ -79,6 +85,12 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// complete index will fit.
     /// </summary>
     public long LoadingBytes { get; set; }
+
+    /// <summary>
+    /// The bytes that the data of a snapshot is expected to take once it is installed; 0 if none is being installed. Calls and
+    /// log entries must leave this room free from the start, because they keep their memory until the installation has ended.
+    /// </summary>
+    public long IncomingBytes { get; set; }
 
     /// <summary>The bytes of connections, streams and watchers on the heap.</summary>
     public long ClientBytes => SizeOf(HeapConsumer.Connections) + SizeOf(HeapConsumer.Watchers) + LastingCalls;
@@ -151,6 +163,11 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
 
     private long ClientLimit => Math.Max(LeastClientBytes, RoomFor(HeapConsumer.Connections) - LoadingBytes - (WorkingRoom / 2));
 
+    /// <summary>The room kept for <see cref="IncomingBytes"/>. That is an estimate, so it spares the working room.</summary>
+    private long IncomingReserve => IncomingBytes is > 0 and long bytes
+        ? Math.Clamp(Usable - SizeBefore(HeapConsumer.Calls) - LastingCalls - WorkingRoom, 0, bytes)
+        : 0;
+
     /// <summary>The bytes that must remain for all other parts when the data is at its limit.</summary>
     private long WorkingRoom => (8 * MiB) + (Heap / 24);
 
@@ -194,7 +211,7 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     public long SizeOf(HeapConsumer part) => _sizes[(int)part]?.Invoke() ?? 0;
 
     /// <summary>Returns the bytes that the earlier parts leave free.</summary>
-    public long RoomFor(HeapConsumer part) => Usable - SizeBefore(part);
+    public long RoomFor(HeapConsumer part) => Usable - SizeBefore(part) - (part >= HeapConsumer.Calls ? IncomingReserve : 0);
 
     /// <summary>
     /// Returns the bytes that a part may hold now: a share of what the earlier parts leave free. Most parts also have a minimum
@@ -215,8 +232,8 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
         // Half of the bytes of users and roles are a reserve for installing a snapshot. Calls borrow enough of it to list all
         // names, of which each byte counts six times. Neither a backup nor an operator who must delete some could work otherwise.
         HeapConsumer.Calls => (RoomFor(part) / 3 * 2) + (SizeOf(HeapConsumer.Users) / 6),
-        HeapConsumer.Batches => Math.Max(4 * MiB, RoomFor(part) / 2),
-        HeapConsumer.Log => Between(4 * MiB, RoomFor(part) / 3 * 2, Math.Max(BufferHeap / 3, 64 * MiB)),
+        HeapConsumer.Batches => Math.Max(4 * MiB, (RoomFor(part) - TransitBytes) / 2),
+        HeapConsumer.Log => Between(4 * MiB, (RoomFor(part) - TransitBytes) / 3 * 2, Math.Max(BufferHeap / 3, 64 * MiB)),
         HeapConsumer.OldStates or HeapConsumer.Events => Between(2 * MiB, RoomFor(part) / 2, BufferHeap / HistoryDivisor),
         _ => throw new ArgumentOutOfRangeException(nameof(part), "the part has no limit of its own"),
     };

@@ -25,6 +25,9 @@ public sealed partial class Keyspace
         BackendView kept = _backend.AcquireView();
         old.Kept = kept;
         _compactions.Drop();
+
+        // Until the loader has an estimate, the snapshot may be as large as any that fits.
+        Heap.IncomingBytes = Heap.DataLimit;
         exchange();
         try
         {
@@ -37,6 +40,7 @@ public sealed partial class Keyspace
         finally
         {
             old.End(hasSuccessor: _state != old);
+            Heap.IncomingBytes = 0;
         }
 
         kept.Release();

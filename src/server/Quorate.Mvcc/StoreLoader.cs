@@ -18,6 +18,9 @@ internal static class StoreLoader
     /// </summary>
     private const int ReportStep = 128 * 1024;
 
+    /// <summary>The final size of a snapshot's index is estimated again after this many bytes of rows.</summary>
+    private const int EstimateStep = 1 << 20;
+
     /// <summary>
     /// Builds the key index from the stored index and the rows after it, or from all rows if there is no stored index.
     /// </summary>
@@ -31,12 +34,13 @@ internal static class StoreLoader
         using StoredIndexReader? stored = backend.DetachStoredIndex();
         using var loader = new IndexLoader(stored) { Compacted = compacted, MaxBytes = heap.SortingBytes, SetLease = setLease };
         long last = stored?.Revision ?? 1, room = Math.Min(heap.DataLimit - heap.DataBytes, heap.ClientRoom);
+        long oldData = heap.DataBytes, attached = 0, read = 0, estimatedAt = 0;
         BackendView view = backend.AcquireView();
         try
         {
             view.VisitRows(stored is null ? 0 : last + 1, (main, sub, isTombstone, value) =>
             {
-                if (makeRoom is not null && loader.Size >= room)
+                if (makeRoom is not null && loader.Size + attached >= room)
                 {
                     makeRoom();
                     makeRoom = null;
@@ -54,7 +58,15 @@ internal static class StoreLoader
                 (long created, long version, long lease) = isTombstone ? default : (row.Created, row.Version, row.Lease);
                 loader.Add(row.Key, new Revision(main, (int)sub, isTombstone), created, version, lease);
                 last = Math.Max(last, main);
-                room -= lease != 0 ? AttachmentSize + row.Key.Length : 0;
+                attached += lease != 0 ? AttachmentSize + row.Key.Length : 0;
+                if ((read += value.Length) - estimatedAt >= EstimateStep && heap.IncomingBytes > 0)
+                {
+                    // Assume that the rest of the database resembles the rows so far, and that the data has not shrunk.
+                    double share = Math.Min(1, (double)read / backend.SizeInUse);
+                    heap.IncomingBytes = Math.Max(oldData, 1 + (long)((loader.Size + attached) / share));
+                    estimatedAt = read;
+                }
+
                 if (stored is not null)
                 {
                     backend.CountReadRow(value.Length);

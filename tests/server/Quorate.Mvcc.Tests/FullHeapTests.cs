@@ -148,6 +148,28 @@ public sealed class FullHeapTests : IDisposable
         Assert.Equal(before, plan.ClientRoom);
     }
 
+    [Theory]
+    [InlineData(10_000, 0)]
+    [InlineData(10, 10_000)]
+    public void Calls_and_the_log_leave_room_for_the_keys_of_a_snapshot_while_it_is_installed(int keySize, int valueSize)
+    {
+        Enumerable.Range(0, 400).ToList().ForEach(number => _ample.Put($"{number}".PadRight(keySize), new('v', valueSize)));
+        _ample.CopyTo("/snapshot");
+        var plan = new HeapPlan(() => 96 << 20);
+        using var store = new TestStore(_files, "/new", "/new-index", plan);
+        long atStart = 0, atEnd = 0, before = plan.RoomFor(HeapConsumer.Calls);
+
+        store.Keyspace.Replace(() =>
+        {
+            store.Backend.Replace("/snapshot");
+            atStart = plan.LimitOf(HeapConsumer.Log);
+        }, () => atEnd = plan.RoomFor(HeapConsumer.Calls));
+
+        Assert.Equal(4 << 20, atStart);
+        Assert.InRange(before - atEnd, plan.DataBytes, (3 * plan.DataBytes) + (100 << 10));
+        Assert.Equal(before - plan.DataBytes, plan.RoomFor(HeapConsumer.Calls));
+    }
+
     [Fact]
     public void Leases_and_their_keys_are_counted_until_they_end()
     {

@@ -137,8 +137,10 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
     {
         if (!IsForClients(kind))
         {
-            var plain = new SocketTransportFactory(services.GetRequiredService<IOptions<SocketTransportOptions>>(),
-                services.GetRequiredService<ILoggerFactory>());
+            // Kestrel keeps its buffers long after a snapshot has arrived. With its default limit, they take up to 4 MiB.
+            IOptions<SocketTransportOptions> settings = services.GetRequiredService<IOptions<SocketTransportOptions>>();
+            settings.Value.MaxReadBufferSize = 4 * ReadAhead;
+            var plain = new SocketTransportFactory(settings, services.GetRequiredService<ILoggerFactory>());
             var limit = ConnectionLimit.ForOthers(kind == ListenerKind.Peer ? "peer" : "metrics", hasTls, log);
             return new SupervisedListenerFactory(plain, limit, supervisor, TimeProvider.System);
         }
