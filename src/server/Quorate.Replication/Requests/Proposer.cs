@@ -26,6 +26,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
     private readonly MemberLifetime _lifetime = local.Lifetime;
     private readonly ProposalTable _table = local.Queues.Proposals;
     private readonly Inbox _inbox = local.Inbox;
+    private readonly LargeWriteThrottle _largeWrites = new(local.Options.Heap, local.Options.Time);
 
     public ulong NextRequestId() => ids.Next();
 
@@ -136,6 +137,12 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
         if (size > _options.MaxRequestBytes)
         {
             throw EtcdErrors.RequestIsTooLarge;
+        }
+
+        if (size > LargeWriteThrottle.SmallSize && stores.MemoryQuota.AddsData(request)
+            && !_largeWrites.TryPass(size, local.Cluster.Members.Count - 1))
+        {
+            throw new EtcdException(StatusCode.ResourceExhausted, MemoryBudget.ShortageText).With(MemoryQuota.Advice);
         }
 
         Memory<byte> data = EntryAllocator.Allocate(size);

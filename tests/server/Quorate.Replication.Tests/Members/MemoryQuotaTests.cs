@@ -89,6 +89,7 @@ public sealed class MemoryQuotaTests
         foreach (string key in (string[])["a", "b", "c"])
         {
             _cluster.Put(_cluster.Leader, key, new string('v', 1_000_000));
+            _cluster.RunFor(TimeSpan.FromSeconds(1));
             txn.Success.Add(new RequestOp { RequestPut = new() { Key = ByteString.CopyFromUtf8(key), IgnoreValue = true } });
         }
 
@@ -210,6 +211,26 @@ public sealed class MemoryQuotaTests
 
         Assert.Equal(Enumerable.Repeat((ConcernKind.MemoryLow, _small!.Running.Id), warnings),
             Concerns.Select(concern => (concern.Kind, concern.MemberId)));
+    }
+
+    [Fact]
+    public void Large_writes_pass_only_once_a_second_while_a_voter_lacks_room_for_a_series()
+    {
+        string large = new('v', 1 << 20);
+        _cluster.Put(_cluster.Leader, "a", large);
+
+        EtcdException refusal = Assert.Throws<EtcdException>(() => _cluster.Put(_cluster.Leader, "b", large));
+        Assert.Contains("send fewer or smaller calls", refusal.Message);
+        _cluster.Put(_cluster.Leader, "c", large[..250_000]);
+        Apply(new() { DeleteRange = new() { Key = ByteString.CopyFromUtf8(large) } });
+        _cluster.RunFor(TimeSpan.FromSeconds(1));
+        _cluster.Put(_cluster.Leader, "d", large);
+
+        _small = null;
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+        _cluster.Put(_cluster.Leader, "e", large);
+        _cluster.Put(_cluster.Leader, "f", large);
+        Assert.Equal("acdef", string.Concat("abcdef".Where(key => _cluster.Get(_cluster.Leader, $"{key}") is not null)));
     }
 
     private static string KeyOf(int number) => $"{number}".PadRight(10_000);

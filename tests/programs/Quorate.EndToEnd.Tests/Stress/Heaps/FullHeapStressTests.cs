@@ -72,15 +72,18 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
         Assert.Equal(1, (await CountAsync()).Count);
     }
 
-    [Fact]
-    public async Task A_cluster_whose_memory_is_nearly_full_takes_concurrent_puts_of_the_largest_values()
+    /// <summary>With a tenth of the keys deleted, the puts are throttled. With three tenths, they are just not.</summary>
+    [Theory]
+    [InlineData("1a", 45)]
+    [InlineData("4d", 360)]
+    public async Task A_cluster_whose_memory_is_nearly_full_takes_concurrent_puts_of_the_largest_values(string deleted, int puts)
     {
         await _cluster.StartAsync();
         Host host = _cluster.Members[0].Host;
         using var growth = new Growth(_cluster, ClusterStressTests.RandomFrom(0));
         await growth.PutAsync(length: 1000);
-        var tenth = new DeleteRangeRequest { Key = AllKeys.Key, RangeEnd = Endpoint.Bytes($"{Growth.Prefix}1a") };
-        await _cluster.RequireAsync(host, async calls => await calls.Kv.DeleteRangeAsync(tenth));
+        var part = new DeleteRangeRequest { Key = AllKeys.Key, RangeEnd = Endpoint.Bytes($"{Growth.Prefix}{deleted}") };
+        await _cluster.RequireAsync(host, async calls => await calls.Kv.DeleteRangeAsync(part));
         RangeResponse before = await CountAsync();
         await CompactAsync(host, before.Header.Revision);
 
@@ -90,15 +93,15 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
         await stream.RequestStream.WriteAsync(new() { CreateRequest = new() { Key = AllKeys.Key, RangeEnd = AllKeys.RangeEnd } });
         Assert.True(await stream.ResponseStream.MoveNext().WaitAsync(TimeSpan.FromMinutes(1)));
         Assert.True(stream.ResponseStream.Current is { Created: true, Canceled: false });
-        await Growth.RepeatAsync(90, number => _cluster.RequireAsync(_cluster.Members[number % 3].Host, async calls =>
+        await Growth.RepeatAsync(puts, number => _cluster.RequireAsync(_cluster.Members[number % 3].Host, async calls =>
             await calls.Kv.PutAsync(new()
             {
                 Key = Endpoint.Bytes($"{Growth.Prefix}{number}"),
-                Value = Endpoint.Bytes(new string('v', 1_000_000 + (number * 6000))),
+                Value = Endpoint.Bytes(new string('v', 1_000_000 + (number * 540_000 / puts))),
             })), callers: 30);
         await SendSnapshotAsync(_cluster.Members[1], host);
 
-        Assert.Equal(before.Count + 90, (await CountAsync()).Count);
+        Assert.Equal(before.Count + puts, (await CountAsync()).Count);
     }
 
     private async Task StepAsync(string name, Func<Task> step)
