@@ -82,6 +82,12 @@ internal sealed class MemoryBudget
     /// </summary>
     public long LargestQueue => QueueLimit / 2;
 
+    /// <summary>
+    /// The most bytes that are charged for one response that is in memory as a whole. A larger one can therefore still be sent,
+    /// but only one at a time.
+    /// </summary>
+    public long LargestResponse => Limit / 2;
+
     /// <summary>The bytes that new calls and their requests must leave free, so that running calls can finish.</summary>
     public long CallHeadroom => Limit / 16;
 

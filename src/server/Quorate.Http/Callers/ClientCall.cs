@@ -16,6 +16,7 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     private long _proposed;
     private long _committed;
     private long _applied;
+    private bool _isAdmittedUntilEncoded;
 
     /// <summary>
     /// Raised when a piece of a response has been passed to the client's connection, which happens only as fast as the client
@@ -127,6 +128,35 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     /// <exception cref="OperationCanceledException">The client has cancelled the call, or its deadline has passed.</exception>
     public Task AdmitAsync(long bytes) =>
         memory.AdmitAsync(bytes) is { IsCompleted: false } waiting ? waiting.WaitAsync(CancellationToken) : Task.CompletedTask;
+
+    /// <summary>
+    /// Like <see cref="AdmitAsync"/>, for a response that is built in memory. The admission ends with <see cref="NoteEncoded"/>,
+    /// so that no other call waits for a slow reader.
+    /// </summary>
+    public Task AdmitUntilEncodedAsync(long bytes)
+    {
+        _isAdmittedUntilEncoded = true;
+        return AdmitAsync(bytes);
+    }
+
+    /// <summary>Throws if the budget has no room for a response of this size, so that it is not encoded in vain.</summary>
+    public void CheckRoomForResponse(long size)
+    {
+        using Reservation trial = Account.Reserve(evict: null);
+        if (!trial.TryAdd(Math.Min(size, Account.Budget.LargestResponse)))
+        {
+            throw MemoryBudgetError.Error();
+        }
+    }
+
+    /// <summary>Records that the response is encoded, and that the budget counts it.</summary>
+    public void NoteEncoded()
+    {
+        if (_isAdmittedUntilEncoded)
+        {
+            memory.ReturnTicket();
+        }
+    }
 
     /// <summary>
     /// Returns the status to report for a failure. Clients assume that a call which fails with RESOURCE_EXHAUSTED had no effect,

@@ -130,7 +130,9 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCallMemory ch
     public Reservation? Hold(IOutgoingBody body)
     {
         _held = !IsResumable && body is ArrayBody { Size: > SmallResponse } ? Account.Reserve(BreakOff) : null;
-        return _held is null || _held.TryAdd(body.Size) ? _held : throw MemoryBudgetError.Error();
+        return _held is null || _held.TryAdd(Math.Min(body.Size, Account.Budget.LargestResponse))
+            ? _held
+            : throw MemoryBudgetError.Error();
     }
 
     /// <summary>Copies the next piece of a body into the output for the client, and records that as progress.</summary>

@@ -206,6 +206,7 @@ internal sealed class GrpcCall : ClientCall
     private async Task SendAsync(IOutgoingBody frame, bool isLast, CancellationToken cancellation)
     {
         using Reservation? held = Stream.Hold(frame);
+        NoteEncoded();
         using CompressedBody? compressed =
             _head.IsCompressed ? await CompressedBody.TryCreateAsync(frame, this).ConfigureAwait(false) : null;
         frame = compressed ?? frame;

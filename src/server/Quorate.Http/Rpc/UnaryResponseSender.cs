@@ -33,6 +33,7 @@ internal static class UnaryResponseSender
     {
         await call.Job.TurnAsync();
         call.ThrowIfCancelled();
+        call.CheckRoomForResponse(size);
         return call.RespondAsync(Encode(message, size));
     }
 

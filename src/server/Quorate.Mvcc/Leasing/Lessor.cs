@@ -225,10 +225,8 @@ public sealed class Lessor : IKeyLeases
                 return null;
             }
 
-            long remaining = lease.Expiry == TimeSpan.MaxValue
-                ? long.MaxValue
-                : (long)(lease.Expiry - Now).TotalSeconds;
-            return new LeaseInfo(id, lease.Ttl, remaining, withKeys ? [.. lease.Keys ?? []] : []);
+            long remaining = lease.Expiry == TimeSpan.MaxValue ? long.MaxValue : (long)(lease.Expiry - Now).TotalSeconds;
+            return new LeaseInfo(id, lease.Ttl, remaining, withKeys ? lease.Keys?.ToArray() ?? [] : []);
         }
     }
 

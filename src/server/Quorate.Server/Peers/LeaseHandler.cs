@@ -2,6 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
+using Quorate.Fairness;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Protocol.Wire;
@@ -16,6 +17,10 @@ internal sealed class LeaseHandler(IMember member)
 {
     private const string Malformed = "error unmarshalling request";
     private const string Protobuf = "application/protobuf";
+
+    /// <summary>Makes lists of keys wait for room. A Go follower forwards as many at once as its clients ask for.</summary>
+    private readonly Account _keyLists = new(FairScheduler.Shared,
+        new MemoryBudget(() => Math.Max(0, member.Options.Heap.LimitOf(HeapConsumer.Calls)) / 2, member.Options.Time));
 
     public Task RenewLeaseAsync(HttpContext context) => ServeAsync(context, notLeaderStatus: 400, async body =>
     {
@@ -45,6 +50,25 @@ internal sealed class LeaseHandler(IMember member)
     public Task LeaseTimeToLiveAsync(HttpContext context) => ServeAsync(context, notLeaderStatus: 500, async body =>
     {
         LeaseTimeToLiveRequest request = LeaseInternal.DecodeRequest(body);
+        int keys = request.Keys ? member.Leases.CountKeys(request.ID) : 0;
+
+        // A follower gives up after this time. One that has frozen must not hold memory for longer.
+        using var limit = new CancellationTokenSource(member.Options.RequestTimeout, member.Options.Time);
+        using CancellationTokenRegistration aborting = limit.Token.Register(context.Abort);
+        var memory = new CallMemory(_keyLists);
+        try
+        {
+            await memory.AdmitAsync((long)keys * IntPtr.Size).WaitAsync(context.RequestAborted);
+            await RespondAsync(context, request);
+        }
+        finally
+        {
+            memory.ReleaseAll();
+        }
+    });
+
+    private async Task RespondAsync(HttpContext context, LeaseTimeToLiveRequest request)
+    {
         LeaseTimeToLiveResponse response = await member.LocalLeaseTimeToLiveAsync(request.ID, withKeys: false,
             context.RequestAborted);
         if (response is { TTL: -1, GrantedTTL: 0 } || member.Leases.Find(request.ID, request.Keys) is not { } lease)
@@ -55,7 +79,7 @@ internal sealed class LeaseHandler(IMember member)
 
         response.Header = new ResponseHeader();
         await WriteWithKeysAsync(context, response, lease.Keys);
-    });
+    }
 
     private static async Task ServeAsync(HttpContext context, int notLeaderStatus, Func<byte[], Task> respond)
     {
@@ -94,8 +118,8 @@ internal sealed class LeaseHandler(IMember member)
     }
 
     /// <summary>
-    /// Writes the response to a TTL query, and encodes the keys only as fast as the follower receives them. No memory budget
-    /// covers requests from peers, so each may hold no more than its references to the keys.
+    /// Writes the response to a TTL query, and encodes the keys only as fast as the follower receives them. So a request
+    /// holds only references to the keys.
     /// </summary>
     private static async Task WriteWithKeysAsync(HttpContext context, LeaseTimeToLiveResponse head, IReadOnlyList<byte[]> keys)
     {

@@ -1,3 +1,4 @@
+using System.IO.Pipelines;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
 using Quorate.Protocol;
@@ -59,5 +60,31 @@ public sealed class PeerEndpointsTests
         Assert.InRange(allocated, 0, body.Length / 2);
 
         void Propose(InternalRaftRequest request) => cluster.Wait(member.ProposeAsync(request, default).AsTask());
+    }
+
+    [Fact]
+    public async Task A_forwarded_list_of_keys_waits_for_the_previous_one_if_memory_is_short()
+    {
+        var cluster = VirtualCluster.Started("a");
+        Member member = cluster[0].Running;
+        member.Leases.Grant(7, 3600);
+        Enumerable.Range(0, 2000).ToList().ForEach(number => member.Leases.Attach(BitConverter.GetBytes(number), 7));
+        member.Options.Heap.Register(Fairness.HeapConsumer.Watchers, () => member.Options.Heap.Heap);
+        var handler = new LeaseHandler(member);
+        var unread = new Pipe(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 1));
+        DefaultHttpContext first = CallWith(unread.Writer.AsStream()), second = CallWith(Stream.Null);
+
+        Task both = Task.WhenAll(handler.LeaseTimeToLiveAsync(first), handler.LeaseTimeToLiveAsync(second));
+        Assert.Null(second.Response.ContentLength);
+        await unread.Reader.CompleteAsync();
+        await both.WaitAsync(TimeSpan.FromMinutes(1));
+
+        Assert.All([first, second], call => Assert.InRange(call.Response.ContentLength!.Value, 12_000, 12_100));
+
+        static DefaultHttpContext CallWith(Stream body) => new()
+        {
+            Request = { Method = "POST", Body = new MemoryStream(LeaseInternal.EncodeRequest(7, withKeys: true)) },
+            Response = { Body = body },
+        };
     }
 }

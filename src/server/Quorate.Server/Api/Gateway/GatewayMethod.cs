@@ -129,16 +129,25 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
     /// wrapped in a line <c>{"result":…}</c>. The caller must flush the last piece.
     /// </summary>
     /// <remarks>Only the encoded response waits for the client. Its objects take several times as much memory.</remarks>
-    protected Task WriteAsync(HttpContext http, GatewayCallContext call, TResponse response, CancellationToken cancellation) =>
-        WriteAsync(http, call, ((IMessage)response).ToByteArray(), ((IMessage)response).Descriptor, cancellation);
+    protected Task WriteAsync(HttpContext http, GatewayCallContext call, TResponse response, CancellationToken cancellation)
+    {
+        var message = (IMessage)response;
+        if (message.CalculateSize() is > LargeSize and int size)
+        {
+            call.CheckRoomForResponse(size);
+        }
+
+        return WriteAsync(http, call, message.ToByteArray(), message.Descriptor, cancellation);
+    }
 
     private async Task WriteAsync(HttpContext http, GatewayCallContext call, byte[] response, MessageDescriptor type,
         CancellationToken cancellation)
     {
         using Reservation? held = response.Length > LargeSize ? call.ReserveOutput() : null;
+        Reserve(Math.Min(response.Length, call.Account.Budget.LargestResponse));
+        call.NoteEncoded();
         if (held is not null)
         {
-            Reserve(response.Length);
             await call.Account.StartJob().TurnAsync();
             cancellation.ThrowIfCancellationRequested();
         }
@@ -146,7 +155,7 @@ internal abstract class GatewayMethod<TRequest, TResponse> : GatewayMethod
         using var json = new MessageJsonBuffer(response, type, isWhole: !Recorder.IsUnary);
 
         // The text raises the reservation to at most a quarter of the budget, so that JSON can carry whatever gRPC can.
-        Reserve(held is null ? 0 : Math.Clamp((call.Account.Budget.Limit / 4) - response.Length, 0, json.Capacity));
+        Reserve(Math.Clamp((call.Account.Budget.Limit / 4) - response.Length, 0, json.Capacity));
         Recorder.Sent(call, response.Length);
         BeginAnswer(http, call);
         if (!Recorder.IsUnary)

@@ -77,7 +77,6 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         if (request.Keys)
         {
             services.Member.Auth.CheckKeys(caller, response.Keys.Select(key => key.ToByteArray()), writes: false);
-            EndAdmission(context);
         }
 
         response.Header = services.Header();
@@ -112,7 +111,6 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
             response.Leases.Add(new LeaseStatus { ID = id });
         }
 
-        EndAdmission(context);
         return response;
     }
 
@@ -121,10 +119,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     /// member, whose operator needs these lists. Calls that exceed it are admitted one at a time.
     /// </summary>
     private static Task AdmitAsync(ServerCallContext context, long bytes) =>
-        (context as ClientCall)?.AdmitAsync(bytes) ?? Task.CompletedTask;
-
-    /// <summary>Lets the next call in, so that none waits for a slow reader. The budget counts the encoded response.</summary>
-    private static void EndAdmission(ServerCallContext context) => (context as ClientCall)?.Memory.ReturnTicket();
+        (context as ClientCall)?.AdmitUntilEncodedAsync(bytes) ?? Task.CompletedTask;
 
     /// <summary>Waits until a call may list the keys of a lease. Throws if the list does not fit into the free heap.</summary>
     private async Task AdmitKeysAsync(ServerCallContext context, long lease)
