@@ -1,4 +1,5 @@
 using Quorate.Fairness;
+using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Requests;
 
@@ -18,10 +19,13 @@ internal sealed class LargeWriteThrottle(HeapPlan heap, TimeProvider time)
     /// <summary>The copies that a series needs beyond the limits of the stages, on a single member and for each peer.</summary>
     private const int Copies = 6, CopiesPerPeer = 3;
 
-    private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
+    /// <summary>The rate of throttled writes in the whole cluster. Each member has an equal share.</summary>
+    private const double BytesPerSecond = 6 << 20;
+
+    private static readonly TimeSpan s_retryInterval = TimeSpan.FromMilliseconds(20);
 
     private readonly Lock _gate = new();
-    private long? _lastPassed;
+    private (long At, TimeSpan Pause) _last = (time.GetTimestamp(), TimeSpan.Zero);
 
     /// <summary>Whether a write of this many bytes may be proposed now.</summary>
     public bool TryPass(long size, int peers)
@@ -34,15 +38,32 @@ internal sealed class LargeWriteThrottle(HeapPlan heap, TimeProvider time)
 
         lock (_gate)
         {
-            // On a slow disk, the interval alone would not ensure that earlier writes have left memory.
-            if ((_lastPassed is { } last && time.GetElapsedTime(last) < s_interval)
-                || heap.SizeOf(HeapConsumer.Batches) > size)
+            // On a slow disk, the pause alone would not ensure that earlier writes have left memory.
+            if (time.GetElapsedTime(_last.At) < _last.Pause
+                || heap.SizeOf(HeapConsumer.Batches) > heap.LimitOf(HeapConsumer.Batches) / 2)
             {
                 return false;
             }
 
-            _lastPassed = time.GetTimestamp();
+            _last = (time.GetTimestamp(), TimeSpan.FromSeconds(size * (peers + 1) / BytesPerSecond));
             return true;
         }
+    }
+
+    /// <summary>
+    /// Waits until a write passes. Returns false if that takes too long. The memory budget bounds the number of waiting writes.
+    /// </summary>
+    public async Task<bool> WaitAsync(long size, int peers, TimeSpan limit, CancellationToken cancellation)
+    {
+        for (long start = time.GetTimestamp(); time.GetElapsedTime(start) < limit;)
+        {
+            await time.PauseAsync(s_retryInterval, cancellation).ConfigureAwait(false);
+            if (TryPass(size, peers))
+            {
+                return true;
+            }
+        }
+
+        return false;
     }
 }

@@ -103,7 +103,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
     /// The kind of a proposal that the member makes by itself; null to derive the kind from the request.
     /// </param>
     private ValueTask<object> Propose(InternalRaftRequest request, ProposalQueueClass? kind, ulong onlyInTerm, IQueuedCall? call,
-        CancellationToken cancellation)
+        CancellationToken cancellation, bool hasPassedThrottle = false)
     {
         // A member with a lasting backlog of unapplied entries would answer too late. A refusal lets the client try another
         // member. With the option PriorityRequest, lease revocations are accepted up to twice that backlog.
@@ -139,10 +139,10 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
             throw EtcdErrors.RequestIsTooLarge;
         }
 
-        if (size > LargeWriteThrottle.SmallSize && stores.MemoryQuota.AddsData(request)
-            && !_largeWrites.TryPass(size, local.Cluster.Members.Count - 1))
+        if (size > LargeWriteThrottle.SmallSize && !hasPassedThrottle && stores.MemoryQuota.AddsData(request)
+            && kind is null && !_largeWrites.TryPass(size, local.Cluster.Members.Count - 1))
         {
-            throw new EtcdException(StatusCode.ResourceExhausted, MemoryBudget.ShortageText).With(MemoryQuota.Advice);
+            return ProposeThrottledAsync(request, size, call, call?.CancellationToken ?? cancellation);
         }
 
         Memory<byte> data = EntryAllocator.Allocate(size);
@@ -160,6 +160,15 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
             Started = _time.GetTimestamp(),
             Cancellation = cancellation,
         });
+    }
+
+    private async ValueTask<object> ProposeThrottledAsync(InternalRaftRequest request, int size, IQueuedCall? call,
+        CancellationToken cancellation)
+    {
+        int peers = local.Cluster.Members.Count - 1;
+        return await _largeWrites.WaitAsync(size, peers, _options.RequestTimeout, cancellation).ConfigureAwait(false)
+            ? await Propose(request, null, 0, call, cancellation, hasPassedThrottle: true).ConfigureAwait(false)
+            : throw new EtcdException(StatusCode.ResourceExhausted, MemoryBudget.ShortageText).With(MemoryQuota.Advice);
     }
 
     private int KeysOf(InternalRaftRequest request) => request switch

@@ -103,7 +103,7 @@ public sealed class MemoryLogRetentionTests
         _cluster.Until(() => _cluster.Machines.TrueForAll(machine => machine.Running.IsReady));
         _cluster.Machines.First(machine => machine != _cluster.Leader).Crash();
 
-        Write(120, 250_000);
+        Write(30, 1_000_000);
 
         Assert.InRange(_cluster.Leader.Running.Loop.Node.LogEntries.Bytes / 1_000_000, least, most);
     }

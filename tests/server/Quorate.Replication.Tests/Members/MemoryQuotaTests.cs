@@ -89,7 +89,6 @@ public sealed class MemoryQuotaTests
         foreach (string key in (string[])["a", "b", "c"])
         {
             _cluster.Put(_cluster.Leader, key, new string('v', 1_000_000));
-            _cluster.RunFor(TimeSpan.FromSeconds(1));
             txn.Success.Add(new RequestOp { RequestPut = new() { Key = ByteString.CopyFromUtf8(key), IgnoreValue = true } });
         }
 
@@ -214,23 +213,23 @@ public sealed class MemoryQuotaTests
     }
 
     [Fact]
-    public void Large_writes_pass_only_once_a_second_while_a_voter_lacks_room_for_a_series()
+    public void A_series_of_large_writes_waits_only_while_a_voter_lacks_room_for_it()
     {
         string large = new('v', 1 << 20);
         _cluster.Put(_cluster.Leader, "a", large);
 
-        EtcdException refusal = Assert.Throws<EtcdException>(() => _cluster.Put(_cluster.Leader, "b", large));
-        Assert.Contains("send fewer or smaller calls", refusal.Message);
+        Task second = _cluster.Propose(_cluster.Leader, "b", large);
         _cluster.Put(_cluster.Leader, "c", large[..250_000]);
         Apply(new() { DeleteRange = new() { Key = ByteString.CopyFromUtf8(large) } });
-        _cluster.RunFor(TimeSpan.FromSeconds(1));
-        _cluster.Put(_cluster.Leader, "d", large);
+        Assert.Null(VirtualCluster.Peek(_cluster.Leader, "b"));
+        _cluster.Wait(second);
 
         _small = null;
         _cluster.RunFor(TimeSpan.FromSeconds(5));
-        _cluster.Put(_cluster.Leader, "e", large);
-        _cluster.Put(_cluster.Leader, "f", large);
-        Assert.Equal("acdef", string.Concat("abcdef".Where(key => _cluster.Get(_cluster.Leader, $"{key}") is not null)));
+        _cluster.Put(_cluster.Leader, "d", large);
+        _ = _cluster.Propose(_cluster.Leader, "e", large);
+        _cluster.Settle();
+        Assert.All("abcde", key => Assert.NotNull(VirtualCluster.Peek(_cluster.Leader, $"{key}")));
     }
 
     private static string KeyOf(int number) => $"{number}".PadRight(10_000);
