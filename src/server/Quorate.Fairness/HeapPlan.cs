@@ -32,10 +32,10 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     private const long BaseBytes = 12 * MiB;
 
     /// <summary>
-    /// The bytes that batches and the log leave free before they grow beyond their minimum. Large entries need them: each part
-    /// may pass its limit by one entry, and the buffers for the WAL, peers and snapshots each hold one that no part counts.
+    /// How many large entries can be in memory beyond the limits of the parts. Each part may pass its limit by one entry, and the
+    /// buffers for the WAL, peers and snapshots each hold one that no part counts.
     /// </summary>
-    private const long TransitBytes = 16 * MiB;
+    private const int TransitCopies = 12;
 
     /// <summary>The bytes of its container's memory that a busy process needs in addition to data and clients.</summary>
     private const long ContainerBaseBytes = 48 * MiB;
@@ -61,6 +61,7 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     private readonly Func<long>?[] _sizes = new Func<long>?[(int)HeapConsumer.Events + 1];
     private readonly long[] _recentLimits = new long[(int)HeapConsumer.Events + 1];
     private volatile bool _hasAmpleRoom;
+    private volatile int _largestEntry;
 
     public long Heap => heap?.Invoke() ?? ProcessMemory.Heap;
 
@@ -156,6 +157,13 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// </summary>
     public long SortingBytes => Math.Max(Heap / 16, (Heap / 8) - (6 * MiB));
 
+    /// <summary>The bytes that the index of a snapshot may take beside the present data and all buffers.</summary>
+    public long RoomForSecondIndex => Math.Min(ClientRoom, DataLimit - DataBytes - TransitBytes
+        - (SizeBefore(HeapConsumer.Events + 1) - SizeBefore(HeapConsumer.Calls)));
+
+    /// <summary>The bytes that batches and the log leave free for large entries before they grow beyond their minimum.</summary>
+    private long TransitBytes => (long)TransitCopies * _largestEntry;
+
     /// <summary>
     /// The bytes that all parts may hold together. The garbage collector needs the rest of the heap to work in.
     /// </summary>
@@ -207,6 +215,11 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
             ShedClients();
         }
     }
+
+    /// <summary>
+    /// Records a write to the log. A large entry is forgotten once 16 times its bytes have followed it. One thread may call this.
+    /// </summary>
+    public void NoteEntries(int largest, long bytes) => _largestEntry = (int)Math.Max(largest, _largestEntry - (bytes / 16));
 
     public long SizeOf(HeapConsumer part) => _sizes[(int)part]?.Invoke() ?? 0;
 

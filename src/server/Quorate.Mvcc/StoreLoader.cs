@@ -33,7 +33,7 @@ internal static class StoreLoader
     {
         using StoredIndexReader? stored = backend.DetachStoredIndex();
         using var loader = new IndexLoader(stored) { Compacted = compacted, MaxBytes = heap.SortingBytes, SetLease = setLease };
-        long last = stored?.Revision ?? 1, room = Math.Min(heap.DataLimit - heap.DataBytes, heap.ClientRoom);
+        long last = stored?.Revision ?? 1, room = heap.RoomForSecondIndex;
         long oldData = heap.DataBytes, attached = 0, read = 0, estimatedAt = 0;
         BackendView view = backend.AcquireView();
         try

@@ -25,6 +25,19 @@ public sealed class HeapPlanTests
     }
 
     [Fact]
+    public void Large_entries_take_room_from_the_log_and_a_second_index_until_small_ones_have_followed()
+    {
+        var plan = new HeapPlan(() => 96 * MiB);
+        Hold(plan, HeapConsumer.Log, 10 * MiB);
+
+        plan.NoteEntries(largest: 1 << 20, MiB);
+        Assert.Equal((38, 35), (plan.LimitOf(HeapConsumer.Log) / MiB, plan.RoomForSecondIndex / MiB));
+
+        plan.NoteEntries(largest: 100, 16 * MiB);
+        Assert.Equal((46, 47), (plan.LimitOf(HeapConsumer.Log) / MiB, plan.RoomForSecondIndex / MiB));
+    }
+
+    [Fact]
     public void Clients_do_not_lower_the_limit_of_the_data_but_lose_their_room_to_it()
     {
         var plan = new HeapPlan(() => 96 * MiB);

@@ -165,7 +165,7 @@ public sealed class FullHeapTests : IDisposable
             atStart = plan.LimitOf(HeapConsumer.Log);
         }, () => atEnd = plan.RoomFor(HeapConsumer.Calls));
 
-        Assert.Equal(4 << 20, atStart);
+        Assert.Equal(8 << 20, atStart);
         Assert.InRange(before - atEnd, plan.DataBytes, (3 * plan.DataBytes) + (100 << 10));
         Assert.Equal(before - plan.DataBytes, plan.RoomFor(HeapConsumer.Calls));
     }

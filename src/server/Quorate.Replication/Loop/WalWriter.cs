@@ -69,6 +69,8 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
 
     public SlowDiskCheck? DiskCheck { get; init; }
 
+    public Fairness.HeapPlan? Heap { get; init; }
+
     /// <summary>
     /// Queues an append. If it only raises the commit index and no message waits for it, the writer is not woken: the append is
     /// written together with the next one, or at the next tick.
@@ -182,11 +184,14 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
     private void Write(HardState? state, IReadOnlyList<Entry> entries)
     {
         long start = time.GetTimestamp(), bytes = 0;
+        int largest = 0;
         for (int index = 0; index < entries.Count; index++)
         {
-            bytes += entries[index].Data.Length;
+            int size = entries[index].Data.Length;
+            (bytes, largest) = (bytes + size, Math.Max(largest, size));
         }
 
+        Heap?.NoteEntries(largest, bytes);
         Track(state, entries);
         DiskCheck?.Writing(bytes, start);
         log.Append(state, entries);

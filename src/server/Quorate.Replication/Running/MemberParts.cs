@@ -34,6 +34,7 @@ internal sealed class MemberParts
         {
             Inbox = local.Inbox,
             Metrics = options.Metrics,
+            Heap = options.Heap,
             DiskCheck = new SlowDiskCheck(local, () => committer.IsDefragmenting),
         };
         var applier = new Applier(local, stores, committer, start);
