@@ -16,8 +16,11 @@ internal sealed class LargeWriteThrottle(HeapPlan heap, TimeProvider time)
     /// <summary>A larger heap has such room for writes of up to its data limit divided by this number.</summary>
     private const int LimitDivisor = 256;
 
-    /// <summary>The copies that a series needs beyond the limits of the stages, on a single member and for each peer.</summary>
-    private const int Copies = 6, CopiesPerPeer = 3;
+    /// <summary>The copies that a series needs beyond the limits of the stages on a single member.</summary>
+    private const int Copies = 6;
+
+    /// <summary>The further copies on a leader for each peer that forwards writes or receives a snapshot.</summary>
+    private const int CopiesPerPeer = 3;
 
     /// <summary>The rate of throttled writes in the whole cluster. Each member has an equal share.</summary>
     private const double BytesPerSecond = 6 << 20;
