@@ -26,7 +26,7 @@ internal static class StoreLoader
     /// </summary>
     /// <param name="setLease">As <see cref="IndexLoader.SetLease"/>.</param>
     /// <param name="makeRoom">
-    /// Frees memory. It is called at most once: when the new index has grown to the room that is left beside the present data.
+    /// Frees memory. It is called at most once: when the new index has grown to the room that the data and the buffers leave.
     /// </param>
     public static StoreState Load(Backend backend, long compacted, HeapPlan heap, Action<ReadOnlySpan<byte>, long> setLease,
         Action? makeRoom)
@@ -61,7 +61,8 @@ internal static class StoreLoader
                 attached += lease != 0 ? AttachmentSize + row.Key.Length : 0;
                 if ((read += value.Length) - estimatedAt >= EstimateStep && heap.IncomingBytes > 0)
                 {
-                    // Assume that the rest of the database resembles the rows so far, and that the data has not shrunk.
+                    // Assume that the rest of the database resembles the rows so far, and that the data has not shrunk. The
+                    // estimate is at least 1, because 0 would mean that no snapshot is being installed.
                     double share = Math.Min(1, (double)read / backend.SizeInUse);
                     heap.IncomingBytes = Math.Max(oldData, 1 + (long)((loader.Size + attached) / share));
                     estimatedAt = read;

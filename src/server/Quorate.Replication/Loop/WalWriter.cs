@@ -69,6 +69,7 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
 
     public SlowDiskCheck? DiskCheck { get; init; }
 
+    /// <summary>Is told the sizes of the entries, so that it keeps room for the copies of large ones.</summary>
     public Fairness.HeapPlan? Heap { get; init; }
 
     /// <summary>
