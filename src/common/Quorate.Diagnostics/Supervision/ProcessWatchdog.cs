@@ -94,7 +94,7 @@ internal sealed class ProcessWatchdog
             // to advise.
             (string, object?)[] cause = error switch
             {
-                OutOfMemoryException or ThreadStartException when !ThreadPoolLimit.CanStart(1) =>
+                OutOfMemoryException or ThreadStartException when !ThreadPoolLimit.CanStartThread() =>
                     [("error", "out of threads or memory"), ("remedy", ThreadRemedy)],
                 OutOfMemoryException => [("error", FatalExit.OutOfMemory), ("remedy", MemoryRemedy)],
                 _ => [("error", error.Message)],

@@ -3,21 +3,24 @@ namespace Quorate.Diagnostics.Supervision;
 /// <summary>
 /// Keeps .NET's thread pool from requesting a thread that the system would refuse, as it does at a container's pids limit. The
 /// pool would then abort the process, or count on a worker that does not exist. So its maximum is set to the workers that it
-/// already has, and is raised only after trial threads have shown that more can start. The executables set ThreadsToKeepAlive, so
-/// workers never end.
+/// already has, and is raised only after a trial thread has shown that another can start. The executables set ThreadsToKeepAlive,
+/// so workers never end.
 /// </summary>
 internal static class ThreadPoolLimit
 {
     private const int MostAtStart = 4;
 
-    /// <summary>
-    /// The number of workers beyond one for each processor, for calls that block on a file. The pool also grows in steps of this
-    /// size.
-    /// </summary>
+    /// <summary>The number of workers beyond one for each processor, for calls that block on a file.</summary>
     private const int Spare = 2;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan s_moment = TimeSpan.FromMilliseconds(5);
+
+    /// <summary>
+    /// The number of workers that the system has refused. The pool counts each of them as busy forever, so its minimum must
+    /// include them, or it would let too few real workers run. Only the thread of <see cref="Run"/> uses this field.
+    /// </summary>
+    private static int s_refused;
 
     /// <summary>
     /// On Linux, limits the pool, starts its first workers without waiting for them, and starts the thread that adds more later.
@@ -34,7 +37,7 @@ internal static class ThreadPoolLimit
         // Queue one work item for each worker, and let each block until all are running. That forces the pool to start all
         // workers now.
         var all = new Barrier(count + 1);
-        new Thread(() => Run(all, count)) { Name = "pool-limit", IsBackground = true }.UnsafeStart();
+        new Thread(() => Run(all)) { Name = "pool-limit", IsBackground = true }.UnsafeStart();
         for (int worker = 0; worker < count; worker++)
         {
             ThreadPool.UnsafeQueueUserWorkItem(static all => all.SignalAndWait(), all, preferLocal: false);
@@ -42,45 +45,64 @@ internal static class ThreadPoolLimit
     }
 
     /// <summary>
-    /// Checks the pool at intervals, for the life of the process. It adds workers if all are busy, work is waiting and trial
-    /// threads can start. Then it sets the pool's maximum to the workers that exist.
+    /// Checks the pool at intervals, for the life of the process. It adds a worker if all are busy, work is waiting and a trial
+    /// thread can start. Then it sets the pool's maximum to the workers that exist.
     /// </summary>
-    private static void Run(Barrier started, int limit)
+    private static void Run(Barrier started)
     {
         started.SignalAndWait();
         while (true)
         {
             Thread.Sleep(s_interval);
-            ThreadPool.GetAvailableThreads(out int available, out _);
-            int workers = ThreadPool.ThreadCount;
-            bool isShort = limit - available >= workers && ThreadPool.PendingWorkItemCount > 0;
-            if (isShort && CanStart(Spare))
+            if (IsShort() && CanStartThread())
             {
-                Grow(workers);
+                // The system still counts a trial thread against its limit just after the thread was joined.
+                Thread.Sleep(s_moment);
+                Grow();
             }
 
-            limit = ThreadPool.ThreadCount;
-            LimitTo(limit);
+            LimitTo(ThreadPool.ThreadCount);
         }
     }
 
-    /// <summary>
-    /// Makes the pool start its new workers now, by raising its minimum. If only its maximum were raised, it could start them
-    /// much later, when the trial threads of <c>CanStart</c> no longer prove that the system has room for them.
-    /// </summary>
-    private static void Grow(int workers)
+    private static bool IsShort()
     {
-        // Wait a moment, because the system still counts a trial thread against its limit just after the thread was joined.
-        Thread.Sleep(s_moment);
-        SetLimits(workers + Spare, workers + Spare);
-        SpinWait.SpinUntil(() => ThreadPool.ThreadCount >= workers + Spare, s_moment);
+        ThreadPool.GetMaxThreads(out int limit, out _);
+        ThreadPool.GetAvailableThreads(out int available, out _);
+        return limit - available >= ThreadPool.ThreadCount && ThreadPool.PendingWorkItemCount > 0;
+    }
 
-        // Lower the limits again. Run then raises only the maximum, so the new workers stay idle until the pool itself decides to
-        // use them. With a high minimum, any busy process would occupy them at once, and each check in Run would add more.
+    /// <summary>
+    /// Makes the pool start a worker now, by raising its minimum. While work is waiting, the pool does that on the calling
+    /// thread, so a refusal despite the trial can be caught. If only the maximum were raised, any thread that queues work could
+    /// start the worker, and at any later time.
+    /// </summary>
+    private static void Grow()
+    {
+        if (!IsShort())
+        {
+            return;
+        }
+
+        int workers = ThreadPool.ThreadCount;
+        try
+        {
+            SetLimits(workers + 1, workers + 1);
+
+            // If a worker is blocked on a task, the pool leaves the start to a thread of its own.
+            SpinWait.SpinUntil(() => ThreadPool.ThreadCount > workers, s_moment);
+        }
+        catch (Exception error) when (IsRefusal(error))
+        {
+            s_refused++;
+        }
+
+        // Lower the limits again. Run then raises only the maximum, so the new worker stays idle until the pool itself decides to
+        // use it. With a high minimum, any busy process would occupy it at once, and each check in Run would add another.
         LimitTo(workers);
     }
 
-    private static void LimitTo(int workers) => SetLimits(Math.Min(Environment.ProcessorCount, workers), workers);
+    private static void LimitTo(int workers) => SetLimits(Math.Min(Environment.ProcessorCount + s_refused, workers), workers);
 
     /// <summary>
     /// Sets both limits of the pool. .NET refuses a minimum above the maximum, so the minimum is set before and after the
@@ -92,28 +114,21 @@ internal static class ThreadPoolLimit
         return ThreadPool.SetMaxThreads(most, most) && ThreadPool.SetMinThreads(least, 1);
     }
 
-    /// <summary>
-    /// Whether this many more threads can run at the same time. It finds out with trial threads, each of which starts the next
-    /// and waits for it, so that all exist at once.
-    /// </summary>
-    public static bool CanStart(int count)
+    /// <summary>Whether the system allows one more thread. It finds out by starting a trial thread.</summary>
+    public static bool CanStartThread()
     {
         try
         {
-            return count == 0 || RunTrial(count);
+            var trial = new Thread(static () => { }) { IsBackground = true };
+            trial.UnsafeStart();
+            trial.Join();
+            return true;
         }
-        catch (Exception error) when (error is OutOfMemoryException or ThreadStartException)
+        catch (Exception error) when (IsRefusal(error))
         {
             return false;
         }
     }
 
-    private static bool RunTrial(int count)
-    {
-        bool hasRest = false;
-        var trial = new Thread(() => hasRest = CanStart(count - 1)) { IsBackground = true };
-        trial.UnsafeStart();
-        trial.Join();
-        return hasRest;
-    }
+    private static bool IsRefusal(Exception error) => error is OutOfMemoryException or ThreadStartException;
 }

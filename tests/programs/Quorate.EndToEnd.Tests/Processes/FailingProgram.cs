@@ -41,14 +41,20 @@ public sealed class FailingProgram : IDisposable
 
     /// <summary>Injects a fault into a running program until the result is disposed. Returns once it is in effect.</summary>
     /// <param name="fault">As for the constructor.</param>
-    public static async Task<RunningProgram> InjectAsync(RunningProgram program, string fault)
+    public static Task<RunningProgram> InjectAsync(RunningProgram program, string fault) =>
+        AttachAsync(fault, "-f", "-p", $"{program.Id}");
+
+    /// <summary>The same for a single thread.</summary>
+    public static Task<RunningProgram> InjectAsync(int thread, string fault) => AttachAsync(fault, "-p", $"{thread}");
+
+    public void Dispose() => _files.Delete(recursive: true);
+
+    private static async Task<RunningProgram> AttachAsync(string fault, params string[] target)
     {
         Needs.Require(File.Exists(Strace), "strace is not installed");
         var tracer = RunningProgram.Start(Strace,
-            ["-fy", "-s0", "-p", $"{program.Id}", "-e", $"trace={fault.Split(':')[0]}", "-e", $"inject={fault}"]);
+            [.. target, "-y", "-s0", "-e", $"trace={fault.Split(':')[0]}", "-e", $"inject={fault}"]);
         await tracer.PrintedAsync("attached");
         return tracer;
     }
-
-    public void Dispose() => _files.Delete(recursive: true);
 }
