@@ -49,7 +49,7 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
             Assert.Equal(full.Count, (await CountAsync()).Count);
         });
         await StepAsync("lease lists", () => Task.WhenAll(members.Select(member => ListLeasesAsync(member.Host))));
-        await StepAsync("snapshot", () => SendSnapshotAsync(members[1], host));
+        await StepAsync("snapshot", () => SendSnapshotAsync(members[1], host, keepsWriting: random.Next(3) == 0));
         await StepAsync("replacement", async () =>
         {
             await _cluster.ReplaceAsync(members[2], host);
@@ -99,7 +99,7 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
                 Key = Endpoint.Bytes($"{Growth.Prefix}{number}"),
                 Value = Endpoint.Bytes(new string('v', 1_000_000 + (number * 540_000 / puts))),
             })), callers: 30);
-        await SendSnapshotAsync(_cluster.Members[1], host);
+        await SendSnapshotAsync(_cluster.Members[1], host, keepsWriting: true);
 
         Assert.Equal(before.Count + puts, (await CountAsync()).Count);
     }
@@ -141,14 +141,23 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
     }));
 
     /// <summary>A stopped member misses more entries than the others keep, so it loads a second index beside its own.</summary>
-    private async Task SendSnapshotAsync(ClusterMember member, Host other)
+    /// <param name="keepsWriting">Whether further entries arrive while the member installs the snapshot.</param>
+    private async Task SendSnapshotAsync(ClusterMember member, Host other, bool keepsWriting)
     {
-        await _cluster.StopAsync(member, kills: true);
         var nothing = new DeleteRangeRequest { Key = Endpoint.Bytes(new string('x', (int)(_cluster.Memory / 2000))) };
-        await _cluster.RequireAsync(other, calls => Growth.RepeatAsync(300, async _ => await calls.Kv.DeleteRangeAsync(nothing)));
+        await _cluster.StopAsync(member, kills: true);
+        await WriteAsync();
         member.Restart();
+        await _cluster.UntilPrintedAsync(member, "applying snapshot");
+        if (keepsWriting)
+        {
+            await WriteAsync();
+        }
+
         await CountAsync();
-        Assert.Contains("applying snapshot", member.Program!.Output);
+
+        Task WriteAsync() =>
+            _cluster.RequireAsync(other, calls => Growth.RepeatAsync(300, async _ => await calls.Kv.DeleteRangeAsync(nothing)));
     }
 
     private Task CompactAsync(Host host, long revision) => _cluster.RequireAsync(host, async calls =>

@@ -85,6 +85,13 @@ internal sealed class SmallCluster(long memory) : IAsyncDisposable
         }
     }
 
+    /// <summary>Waits for a line of a member's log. It polls often, so that the caller can act during the logged event.</summary>
+    public Task UntilPrintedAsync(ClusterMember member, string text) => Eventually.HoldsAsync(() =>
+    {
+        AssertRunning();
+        return Task.FromResult(member.Program!.Output.Contains(text, StringComparison.Ordinal));
+    }, () => member.Program!.Ending, (int)Patience.TotalSeconds);
+
     public static async Task<Connection> ConnectAsync(Host host, int seconds = 10)
     {
         using var anonymous = new Connection(host, host.ClientUrl);
