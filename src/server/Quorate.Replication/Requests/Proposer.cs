@@ -28,6 +28,8 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
     private readonly Inbox _inbox = local.Inbox;
     private readonly LargeWriteThrottle _largeWrites = new(local.Options.Heap, local.Options.Time);
 
+    private int Peers => local.Cluster.Members.Count - 1;
+
     public ulong NextRequestId() => ids.Next();
 
     public ValueTask<object> ProposeAsync(InternalRaftRequest request, CancellationToken cancellation,
@@ -139,10 +141,19 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
             throw EtcdErrors.RequestIsTooLarge;
         }
 
-        if (size > LargeWriteThrottle.SmallSize && !hasPassedThrottle && stores.MemoryQuota.AddsData(request)
-            && kind is null && !_largeWrites.TryPass(size, local.Cluster.Members.Count - 1))
+        // Deletions up to the usual size are exempt, so that a full cluster can be emptied quickly.
+        if (size > LargeWriteThrottle.SmallSize && kind is null
+            && (size > LargeWriteThrottle.UsualSize || stores.MemoryQuota.AddsData(request)))
         {
-            return ProposeThrottledAsync(request, size, call, call?.CancellationToken ?? cancellation);
+            if (!_largeWrites.Fits(size, Peers))
+            {
+                throw EtcdErrors.NoSpace.With(LargeWriteThrottle.Advice);
+            }
+
+            if (!hasPassedThrottle && _largeWrites.AppliesTo(size, Peers))
+            {
+                return ProposeThrottledAsync(request, size, call, call?.CancellationToken ?? cancellation);
+            }
         }
 
         Memory<byte> data = EntryAllocator.Allocate(size);
@@ -162,14 +173,10 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
         });
     }
 
-    private async ValueTask<object> ProposeThrottledAsync(InternalRaftRequest request, int size, IQueuedCall? call,
-        CancellationToken cancellation)
-    {
-        int peers = local.Cluster.Members.Count - 1;
-        return await _largeWrites.WaitAsync(size, peers, _options.RequestTimeout, cancellation).ConfigureAwait(false)
-            ? await Propose(request, null, 0, call, cancellation, hasPassedThrottle: true).ConfigureAwait(false)
-            : throw new EtcdException(StatusCode.ResourceExhausted, MemoryBudget.ShortageText).With(MemoryQuota.Advice);
-    }
+    private ValueTask<object> ProposeThrottledAsync(InternalRaftRequest request, int size, IQueuedCall? call,
+        CancellationToken cancellation) =>
+        _largeWrites.ProposeAsync(size, Peers, () => Propose(request, null, 0, call, cancellation, hasPassedThrottle: true),
+            _options.RequestTimeout, cancellation);
 
     private int KeysOf(InternalRaftRequest request) => request switch
     {

@@ -11,13 +11,18 @@ public sealed class MemoryQuotaTests
     private readonly VirtualCluster _cluster = new("a", "b", "c");
     private VirtualMember? _small;
     private int _keys;
+    private long _smallHeap = 12 << 20;
     private long _usualHeap = 1 << 30;
 
     public MemoryQuotaTests()
     {
         foreach (VirtualMember machine in _cluster.Machines)
         {
-            machine.Adjust = options => options with { HeapLimit = () => machine == _small ? 12 << 20 : _usualHeap };
+            machine.Adjust = options => options with
+            {
+                HeapLimit = () => machine == _small ? _smallHeap : _usualHeap,
+                MaxRequestBytes = 16 << 20,
+            };
             machine.Start();
         }
 
@@ -230,6 +235,35 @@ public sealed class MemoryQuotaTests
         _ = _cluster.Propose(_cluster.Leader, "e", large);
         _cluster.Settle();
         Assert.All("abcde", key => Assert.NotNull(VirtualCluster.Peek(_cluster.Leader, $"{key}")));
+    }
+
+    [Fact]
+    public void Writes_above_the_default_size_are_refused_if_a_voter_lacks_room_for_one_from_each_member()
+    {
+        _smallHeap = 96 << 20;
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+
+        EtcdException refusal = Assert.Throws<EtcdException>(() => _cluster.Put(_cluster.Leader, "a", new('v', 10 << 20)));
+
+        Assert.Equal(EtcdErrors.NoSpace.Message, refusal.Message);
+        Assert.Contains("Write smaller values", refusal.Advice);
+        Assert.False(HasAlarm);
+        var deletion = new DeleteRangeRequest { Key = ByteString.CopyFrom(new byte[10 << 20]) };
+        Assert.Equal(refusal.Advice, Assert.Throws<EtcdException>(() => Apply(new() { DeleteRange = deletion })).Advice);
+        _cluster.Put(_cluster.Leader, "a", new('v', 8 << 20));
+    }
+
+    [Fact]
+    public void Throttled_writes_above_the_default_size_pass_before_their_timeout()
+    {
+        _smallHeap = 96 << 20;
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+        string large = new('v', 8 << 20);
+
+        Task[] puts = [.. "abc".Select(key => _cluster.Propose(_cluster.Leader, $"{key}", large))];
+
+        _cluster.Wait(Task.WhenAll(puts));
+        Assert.All("abc", key => Assert.NotNull(VirtualCluster.Peek(_cluster.Leader, $"{key}")));
     }
 
     private static string KeyOf(int number) => $"{number}".PadRight(10_000);
