@@ -25,6 +25,22 @@ public sealed class LessorTests
         Assert.Equal([inFirstSecond, Math.Min(count - inFirstSecond, Spread), Math.Max(count - (2 * Spread), 0)], expired);
     }
 
+    [Fact]
+    public void The_measured_keys_of_a_lease_follow_attachments_and_moves()
+    {
+        using Backend backend = Open();
+        Lessor lessor = LessorWith(backend, 2);
+        lessor.Attach(new byte[3], 1);
+        lessor.Attach(new byte[50], 1);
+        lessor.Attach(new byte[700], 1);
+        lessor.Attach(new byte[700], 1);
+        Assert.Equal((3, 753), lessor.MeasureKeys(1));
+
+        lessor.Attach(new byte[3], 2);
+
+        Assert.Equal([(2, 750), (1, 3), (0, 0)], [lessor.MeasureKeys(1), lessor.MeasureKeys(2), lessor.MeasureKeys(3)]);
+    }
+
     /// <summary>The renewed lease also moves to the end of Lessor.List, which sorts leases by their remaining time.</summary>
     [Fact]
     public void Renewing_a_lease_postpones_its_expiry()

@@ -25,4 +25,7 @@ internal sealed class LeaseState(long id, long ttl)
     /// The keys that are attached to the lease. The list is null before the first key is attached, and after the revocation.
     /// </summary>
     public List<byte[]>? Keys { get; set; }
+
+    /// <summary>The total length of the keys in <see cref="Keys"/>. It has no meaning after the revocation.</summary>
+    public long KeyBytes { get; set; }
 }

@@ -39,6 +39,7 @@ internal sealed class LeasedKeyTable
         List<byte[]> keys = lease.Keys ??= new(1);
         _table.Set(key, (lease, keys.Count));
         keys.Add(key);
+        lease.KeyBytes += key.Length;
         Bytes += KeySize + key.Length;
     }
 
@@ -61,6 +62,7 @@ internal sealed class LeasedKeyTable
         }
 
         keys.RemoveAt(keys.Count - 1);
+        old.Lease.KeyBytes -= key.Length;
         if (keys.Count < keys.Capacity / 4)
         {
             keys.TrimExcess();

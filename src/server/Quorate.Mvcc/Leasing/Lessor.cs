@@ -240,12 +240,12 @@ public sealed class Lessor : IKeyLeases
         }
     }
 
-    /// <summary>Returns the number of keys of a lease; 0 if it does not exist.</summary>
-    internal int CountKeys(long id)
+    /// <summary>Returns the number and total length of a lease's keys without copying them; 0 if it does not exist.</summary>
+    internal (int Count, long Bytes) MeasureKeys(long id)
     {
         lock (_lock)
         {
-            return _leases.TryGetValue(id, out LeaseState? lease) ? lease.Keys?.Count ?? 0 : 0;
+            return _leases.TryGetValue(id, out LeaseState? lease) ? (lease.Keys?.Count ?? 0, lease.KeyBytes) : default;
         }
     }
 

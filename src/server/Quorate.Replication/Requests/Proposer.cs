@@ -181,7 +181,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
     private int KeysOf(InternalRaftRequest request) => request switch
     {
         { Txn: { } txn } => EntryCostEstimator.KeysOf(txn),
-        { LeaseRevoke: { } revoke } => stores.Leases.CountKeys(revoke.ID),
+        { LeaseRevoke: { } revoke } => stores.Leases.MeasureKeys(revoke.ID).Count,
         _ => 0,
     };
 

@@ -50,7 +50,7 @@ internal sealed class LeaseHandler(IMember member)
     public Task LeaseTimeToLiveAsync(HttpContext context) => ServeAsync(context, notLeaderStatus: 500, async body =>
     {
         LeaseTimeToLiveRequest request = LeaseInternal.DecodeRequest(body);
-        int keys = request.Keys ? member.Leases.CountKeys(request.ID) : 0;
+        int keys = request.Keys ? member.Leases.MeasureKeys(request.ID).Count : 0;
 
         // A follower gives up after this time. One that has frozen must not hold memory for longer.
         using var limit = new CancellationTokenSource(member.Options.RequestTimeout, member.Options.Time);

@@ -124,14 +124,12 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     /// <summary>Waits until a call may list the keys of a lease. Throws if the list does not fit into the free heap.</summary>
     private async Task AdmitKeysAsync(ServerCallContext context, long lease)
     {
-        Job job = services.AccountOf(context).StartJob();
-        await job.TurnAsync();
-
         // A follower also buffers the leader's response, and parses each key into an array of its own.
         (long overhead, long copies) = services.Member.Leases.IsPrimary ? (ItemSize, 1) : (2 * ItemSize, 3);
-        long bytes = services.Member.Leases.Find(lease)?.Keys.Sum(key => overhead + (copies * key.Length)) ?? 0;
+        (int count, long length) = services.Member.Leases.MeasureKeys(lease);
+        long bytes = (overhead * count) + (copies * length);
         await AdmitAsync(context, bytes).ConfigureAwait(false);
-        await job.TurnAsync();
+        await services.AccountOf(context).StartJob().TurnAsync();
         HeapPlan heap = services.Member.Options.Heap;
         long free = heap.RoomFor(HeapConsumer.Calls) - heap.SizeOf(HeapConsumer.Calls);
         if (bytes > Math.Max(free, services.Member.Options.MaxRequestBytes))
