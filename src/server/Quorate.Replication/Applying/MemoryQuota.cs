@@ -62,7 +62,7 @@ internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore au
     private static bool IsLimit(string role) =>
         role.StartsWith(LimitMarker, StringComparison.Ordinal) || ReplacementPause.EndOf(role) is not null;
 
-    public bool AddsData(InternalRaftRequest request) =>
+    private bool AddsData(InternalRaftRequest request) =>
         Quota.CostOf(request) > 0 || (AddsToAccounts(request) && !IsLimitThatFits(request.AuthRoleAdd?.Name ?? ""));
 
     /// <summary>

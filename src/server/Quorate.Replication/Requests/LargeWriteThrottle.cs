@@ -20,10 +20,10 @@ internal sealed class LargeWriteThrottle(HeapPlan heap, TimeProvider time)
     public const int SmallSize = 256 << 10;
 
     /// <summary>The default request limit. Even the smallest heap has room for one such write from each member.</summary>
-    public const int UsualSize = 1536 << 10;
+    private const int UsualSize = 1536 << 10;
 
     public const string Advice = "The memory of a member has too little room for writes of this size. "
-        + "Write smaller values, free memory by deleting keys and compacting, or give the members more memory";
+        + "Send smaller requests, free memory by deleting keys and compacting, or give the members more memory";
 
     /// <summary>The rate of throttled writes in the whole cluster. Each member has an equal share.</summary>
     private const double BytesPerSecond = 6 << 20;

@@ -141,9 +141,8 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
             throw EtcdErrors.RequestIsTooLarge;
         }
 
-        // Deletions up to the usual size are exempt, so that a full cluster can be emptied quickly.
-        if (size > LargeWriteThrottle.SmallSize && kind is null
-            && (size > LargeWriteThrottle.UsualSize || stores.MemoryQuota.AddsData(request)))
+        // Only the size counts: the entry of a deletion passes through the same buffers as that of a put.
+        if (size > LargeWriteThrottle.SmallSize && kind is null)
         {
             if (!_largeWrites.Fits(size, Peers))
             {

@@ -225,7 +225,6 @@ public sealed class MemoryQuotaTests
 
         Task second = _cluster.Propose(_cluster.Leader, "b", large);
         _cluster.Put(_cluster.Leader, "c", large[..250_000]);
-        Apply(new() { DeleteRange = new() { Key = ByteString.CopyFromUtf8(large) } });
         Assert.Null(VirtualCluster.Peek(_cluster.Leader, "b"));
         _cluster.Wait(second);
 
@@ -238,6 +237,21 @@ public sealed class MemoryQuotaTests
     }
 
     [Fact]
+    public void A_large_request_waits_for_its_turn_even_if_it_only_deletes()
+    {
+        string large = new('v', 1 << 20);
+        _cluster.Put(_cluster.Leader, "a", large);
+        DeleteRangeRequest range = new() { Key = ByteString.CopyFromUtf8("a"), RangeEnd = ByteString.CopyFromUtf8("a" + large) };
+
+        Task deletion = _cluster.Leader.Running.ProposeAsync(new() { DeleteRange = range }, CancellationToken.None).AsTask();
+        _cluster.Put(_cluster.Leader, "b", "");
+
+        Assert.NotNull(VirtualCluster.Peek(_cluster.Leader, "a"));
+        _cluster.Wait(deletion);
+        Assert.Null(VirtualCluster.Peek(_cluster.Leader, "a"));
+    }
+
+    [Fact]
     public void Writes_above_the_default_size_are_refused_if_a_voter_lacks_room_for_one_from_each_member()
     {
         _smallHeap = 96 << 20;
@@ -246,7 +260,7 @@ public sealed class MemoryQuotaTests
         EtcdException refusal = Assert.Throws<EtcdException>(() => _cluster.Put(_cluster.Leader, "a", new('v', 10 << 20)));
 
         Assert.Equal(EtcdErrors.NoSpace.Message, refusal.Message);
-        Assert.Contains("Write smaller values", refusal.Advice);
+        Assert.Contains("Send smaller requests", refusal.Advice);
         Assert.False(HasAlarm);
         var deletion = new DeleteRangeRequest { Key = ByteString.CopyFrom(new byte[10 << 20]) };
         Assert.Equal(refusal.Advice, Assert.Throws<EtcdException>(() => Apply(new() { DeleteRange = deletion })).Advice);
