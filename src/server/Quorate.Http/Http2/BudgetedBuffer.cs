@@ -7,7 +7,7 @@ namespace Quorate.Http.Http2;
 /// Collects the pieces of one message in memory that the budget counts, and may take away. It grows with the bytes that arrive,
 /// never with a length that a client announces. Once it is lost, taken or dropped, it stays empty. It is thread-safe.
 /// </summary>
-/// <param name="lost">Called at most once, on any thread, if the buffer cannot grow or is evicted.</param>
+/// <param name="lost">Called at most once, on any thread, if memory for the content is refused or taken away.</param>
 internal sealed class BudgetedBuffer(Account account, Action lost) : IDisposable
 {
     /// <summary>
@@ -73,21 +73,29 @@ internal sealed class BudgetedBuffer(Account account, Action lost) : IDisposable
 
     /// <summary>
     /// Moves the content into <see cref="PooledBytes"/>, which the budget does not count. Returns null if the content was already
-    /// lost, taken or dropped.
+    /// lost, taken or dropped. If the heap has no room for the copy, it frees the content, calls <c>lost</c>, and returns null.
     /// </summary>
     public ArraySegment<byte>? Take()
     {
-        lock (_gate)
+        try
         {
-            if (_chunks is null)
+            lock (_gate)
             {
-                return null;
-            }
+                if (_chunks is null)
+                {
+                    return null;
+                }
 
-            ArraySegment<byte> whole = PooledBytes.Rent(Length);
-            TryRead(0, whole);
-            TryDrop();
-            return whole;
+                ArraySegment<byte> whole = PooledBytes.Rent(Length);
+                TryRead(0, whole);
+                TryDrop();
+                return whole;
+            }
+        }
+        catch (OutOfMemoryException)
+        {
+            Lose();
+            return null;
         }
     }
 

@@ -67,9 +67,16 @@ internal sealed class JsonRequestReader(HttpRequest http, CallMemory memory, Gat
 
         cancellation.ThrowIfCancellationRequested();
         ArraySegment<byte> whole = json.Take() ?? throw MemoryBudgetError.Error();
-        T request = parse(whole);
-        OutputBuffer.Return(whole.Array!);
-        return request;
+        try
+        {
+            T request = parse(whole);
+            OutputBuffer.Return(whole.Array!);
+            return request;
+        }
+        catch (OutOfMemoryException)
+        {
+            throw MemoryBudgetError.Error();
+        }
     }
 
     private static void Cancel(CancellationTokenSource source)
