@@ -132,17 +132,25 @@ internal sealed class BudgetedBuffer(Account account, Action lost) : IDisposable
             return false;
         }
 
-        if (_capacity == SmallSize)
+        try
         {
-            byte[] small = chunks[0];
-            chunks[0] = WeakArrayPool.Rent(ChunkSize);
-            small.AsSpan(0, Length).CopyTo(chunks[0]);
-            OutputBuffer.Return(small);
-        }
+            if (_capacity == SmallSize)
+            {
+                byte[] small = chunks[0];
+                chunks[0] = WeakArrayPool.Rent(ChunkSize);
+                small.AsSpan(0, Length).CopyTo(chunks[0]);
+                OutputBuffer.Return(small);
+            }
 
-        while (chunks.Count < capacity / ChunkSize)
+            while (chunks.Count < capacity / ChunkSize)
+            {
+                chunks.Add(WeakArrayPool.Rent(ChunkSize));
+            }
+        }
+        catch (OutOfMemoryException)
         {
-            chunks.Add(WeakArrayPool.Rent(ChunkSize));
+            // The budget always has room for the largest request, even if the heap has not.
+            return false;
         }
 
         _capacity = (int)capacity;

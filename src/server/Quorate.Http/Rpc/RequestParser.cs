@@ -102,5 +102,10 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
         {
             throw new RpcException(new Status(StatusCode.Internal, $"grpc: {errorPrefix}: {error.Message}"));
         }
+        catch (OutOfMemoryException)
+        {
+            // No handler has seen the request, so the client may safely retry it.
+            throw MemoryBudgetError.Error();
+        }
     }
 }
