@@ -10,6 +10,12 @@ namespace Quorate.Server.Api.Calls;
 /// </summary>
 internal sealed class CheckedCallBinder(ServiceBinderBase binder, ServiceContext services) : ServiceBinderBase
 {
+    /// <summary>
+    /// Handlers that take the place of a service's unary methods, by method name. They can return any message that encodes like
+    /// the generated response.
+    /// </summary>
+    public Dictionary<string, IUnaryHandler> Replacements { get; } = [];
+
     /// <remarks>
     /// A Native AOT executable builds the types that a generic virtual method such as this one uses at run time, for each pair of
     /// type arguments. That would take a large part of a member's startup time. So all unary methods are passed to the inner
@@ -17,7 +23,8 @@ internal sealed class CheckedCallBinder(ServiceBinderBase binder, ServiceContext
     /// </remarks>
     public override void AddMethod<TRequest, TResponse>(
         Method<TRequest, TResponse> method, UnaryServerMethod<TRequest, TResponse>? handler) =>
-        AddUnary(method, method.RequestMarshaller.ContextualDeserializer, new UnaryHandler<TRequest, TResponse>(handler!));
+        AddUnary(method, method.RequestMarshaller.ContextualDeserializer,
+            Replacements.GetValueOrDefault(method.Name) ?? new UnaryHandler<TRequest, TResponse>(handler!));
 
     public override void AddMethod<TRequest, TResponse>(
         Method<TRequest, TResponse> method, ServerStreamingServerMethod<TRequest, TResponse>? handler)

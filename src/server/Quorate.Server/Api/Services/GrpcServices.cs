@@ -31,6 +31,7 @@ internal sealed class GrpcServices(ServiceContext services)
     public void Bind(ServiceBinderBase to)
     {
         var binder = new CheckedCallBinder(to, services);
+        binder.Replacements[nameof(Leases.LeaseLeases)] = new UnaryHandler<LeaseLeasesRequest, LeaseList>(Leases.ListAsync);
         KV.BindService(binder, Kv);
         Watch.BindService(binder, Watches);
         Lease.BindService(binder, Leases);

@@ -15,8 +15,11 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     private const long GrantCost = 64;
     private const int KeysInStep = 256;
 
-    /// <summary>The bytes of the object for one lease or key in a response, and of the references to it.</summary>
-    private const long ItemSize = 48;
+    /// <summary>The bytes of the object for one key in a response, and of the references to it.</summary>
+    private const long KeyOverhead = 48;
+
+    /// <summary>The bytes to list one lease: 16 to sort it, 8 for its id, and up to 13 for its encoding, rounded up.</summary>
+    private const long ListedLeaseSize = 40;
 
     private readonly PipelinedStreamHandler _renewals = new();
 
@@ -83,16 +86,16 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
         return response;
     }
 
-    public override async Task<LeaseLeasesResponse> LeaseLeases(LeaseLeasesRequest request, ServerCallContext context)
+    /// <summary>Handles the method LeaseLeases.</summary>
+    public async Task<LeaseList> ListAsync(LeaseLeasesRequest _, ServerCallContext context)
     {
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
-        await AdmitAsync(context, ItemSize * services.Member.Leases.Count).ConfigureAwait(false);
-        var response = new LeaseLeasesResponse { Header = services.Header() };
+        await AdmitAsync(context, ListedLeaseSize * services.Member.Leases.Count).ConfigureAwait(false);
+        ResponseHeader header = services.Header();
         Job job = services.AccountOf(context).StartJob();
         await job.TurnAsync();
         context.CancellationToken.ThrowIfCancellationRequested();
         IReadOnlyList<long> ids = services.Member.Leases.List();
-        response.Leases.Capacity = ids.Count;
         foreach (long id in ids)
         {
             if (!job.IsCompleted)
@@ -107,11 +110,9 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
             {
                 services.Member.Auth.CheckKeys(caller, lease.Keys, writes: false);
             }
-
-            response.Leases.Add(new LeaseStatus { ID = id });
         }
 
-        return response;
+        return new LeaseList(header, ids);
     }
 
     /// <summary>
@@ -125,7 +126,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     private async Task AdmitKeysAsync(ServerCallContext context, long lease)
     {
         // A follower also buffers the leader's response, and parses each key into an array of its own.
-        (long overhead, long copies) = services.Member.Leases.IsPrimary ? (ItemSize, 1) : (2 * ItemSize, 3);
+        (long overhead, long copies) = services.Member.Leases.IsPrimary ? (KeyOverhead, 1) : (2 * KeyOverhead, 3);
         (int count, long length) = services.Member.Leases.MeasureKeys(lease);
         long bytes = (overhead * count) + (copies * length);
         await AdmitAsync(context, bytes).ConfigureAwait(false);
