@@ -104,14 +104,15 @@ internal sealed class BudgetedBuffer(Account account, Action lost) : IDisposable
     {
         lock (_gate)
         {
-            if (_chunks is null)
+            if (_chunks is not { } chunks)
             {
                 return false;
             }
 
-            _chunks.ForEach(OutputBuffer.Return);
+            // Returning a chunk can fail when the heap is full. Forget them first, so that none is ever returned and lent twice.
             _chunks = null;
             _reservation?.Dispose();
+            chunks.ForEach(OutputBuffer.Return);
             return true;
         }
     }

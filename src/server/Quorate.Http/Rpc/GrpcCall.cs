@@ -121,11 +121,18 @@ internal sealed class GrpcCall : ClientCall
                 : [new("content-type", GrpcCallHeaders.ResponseType(Stream.Head.Find("content-type"))), .. fields]);
         }
 
-        _observer.Ended(this, status);
-        Span?.Dispose();
-        Stream.ReleaseAll();
-        ResponseMemory?.Dispose();
-        Dispose();
+        try
+        {
+            _observer.Ended(this, status);
+        }
+        finally
+        {
+            // Logging a large request can fail when the heap is full. Nothing else would ever release the call's memory.
+            Span?.Dispose();
+            Stream.ReleaseAll();
+            ResponseMemory?.Dispose();
+            Dispose();
+        }
     }
 
     /// <summary>Ends the call with an error, and with its trailers if it has any.</summary>

@@ -89,7 +89,8 @@ internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TReques
         }
         catch (Exception error)
         {
-            call.End(error);
+            // The handler has not run, so a request that does not fit into the heap is merely refused.
+            call.End(error is OutOfMemoryException ? MemoryBudgetError.Error() : error);
             return;
         }
 

@@ -53,7 +53,7 @@ internal static class ProtobufLogText
     private static string Value(CodedInputStream input, byte[] buffer, FieldDescriptor field) => field.FieldType switch
     {
         FieldType.Message => $"{{{Of(ReadContent(input, buffer), field.MessageType)}}}",
-        FieldType.Bytes or FieldType.String => Quoted(input.ReadBytes()),
+        FieldType.Bytes or FieldType.String => Quoted(ReadContent(input, buffer)),
         FieldType.Bool => input.ReadBool() ? "true" : "false",
         FieldType.Enum when input.ReadEnum() is var number =>
             field.EnumType.FindValueByNumber(number)?.Name ?? number.ToString(CultureInfo.InvariantCulture),
@@ -61,10 +61,10 @@ internal static class ProtobufLogText
         _ => input.ReadInt64().ToString(CultureInfo.InvariantCulture),
     };
 
-    private static string Quoted(ByteString bytes)
+    private static string Quoted(ReadOnlySpan<byte> bytes)
     {
         var text = new StringBuilder("\"");
-        foreach (byte one in bytes.Span)
+        foreach (byte one in bytes)
         {
             if (text.Length >= MaxLength)
             {
