@@ -96,11 +96,14 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
 
         try
         {
-            return reader(message);
+            T request = reader(message);
+            return request is IMessage parsed && WireTypeCheck.FindError(message, parsed.Descriptor) is { } error
+                ? throw Malformed(error)
+                : request;
         }
         catch (InvalidProtocolBufferException error)
         {
-            throw new RpcException(new Status(StatusCode.Internal, $"grpc: {errorPrefix}: {error.Message}"));
+            throw Malformed(error.Message);
         }
         catch (OutOfMemoryException)
         {
@@ -108,4 +111,6 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
             throw MemoryBudgetError.Error();
         }
     }
+
+    private RpcException Malformed(string reason) => new(new Status(StatusCode.Internal, $"grpc: {errorPrefix}: {reason}"));
 }

@@ -148,6 +148,22 @@ public sealed class ApplyObserver(MemberMetrics metrics, MemberOptions options)
         return count;
     }
 
+    /// <summary>
+    /// Formats a request, or only names it if that fails, as it can when the heap is full. An exception would end the applier of
+    /// every member at the same entry, and again at each start.
+    /// </summary>
+    private static string TextOf(InternalRaftRequest request)
+    {
+        try
+        {
+            return RequestLogText.Of(request);
+        }
+        catch (Exception error)
+        {
+            return $"{RequestName.Of(request)} (not shown: {error.Message})";
+        }
+    }
+
     private void Log(string message, InternalRaftRequest request, object? response, Exception? error,
         params (string, object?)[] fields)
     {
@@ -155,7 +171,7 @@ public sealed class ApplyObserver(MemberMetrics metrics, MemberOptions options)
         {
             fields =
             [
-                .. fields, ("request", RequestLogText.Of(request)),
+                .. fields, ("request", TextOf(request)),
                 ("response", response is Google.Protobuf.IMessage answer ? $"size:{answer.CalculateSize()}" : ""),
             ];
             options.Log(LogLevel.Warn, message, error is null ? fields

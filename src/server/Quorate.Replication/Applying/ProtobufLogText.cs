@@ -18,47 +18,32 @@ internal static class ProtobufLogText
 
     public static string Of(IMessage? message) => message is null ? "" : Of(message.ToByteArray(), message.Descriptor);
 
-    private static string Of(ArraySegment<byte> bytes, MessageDescriptor type)
+    /// <summary>Leaves out unknown fields, and those with the wrong wire type, which the log may still contain.</summary>
+    private static string Of(ReadOnlySpan<byte> bytes, MessageDescriptor type)
     {
         var text = new StringBuilder();
-        var input = new CodedInputStream(bytes.Array, bytes.Offset, bytes.Count);
-        uint tag;
-        while ((tag = input.ReadTag()) != 0)
+        for (var reader = new WireFieldReader(bytes); reader.MoveNext();)
         {
-            if (type.FindFieldByNumber(WireFormat.GetTagFieldNumber(tag)) is { } field)
+            if (type.FindFieldByNumber(reader.FieldNumber) is { } field && reader.HasTypeOf(field))
             {
                 text.Append(text.Length > 0 ? " " : "").Append(field.Name);
                 _ = field is { FieldType: FieldType.Bytes, Name: "value" }
-                    ? text.Append(CultureInfo.InvariantCulture, $"_size:{ReadContent(input, bytes.Array!).Count}")
-                    : text.Append(':').Append(Value(input, bytes.Array!, field));
-            }
-            else
-            {
-                input.SkipLastField();
+                    ? text.Append(CultureInfo.InvariantCulture, $"_size:{reader.Content.Length}")
+                    : text.Append(':').Append(Value(reader.Number, reader.Content, field));
             }
         }
 
         return text.ToString();
     }
 
-    /// <summary>Reads a field that has a length without copying it, because slow writes are often large ones.</summary>
-    private static ArraySegment<byte> ReadContent(CodedInputStream input, byte[] buffer)
+    private static string Value(ulong number, ReadOnlySpan<byte> content, FieldDescriptor field) => field.FieldType switch
     {
-        int position = (int)input.Position;
-        input.SkipLastField();
-        _ = Varint.TryRead(buffer, ref position, out ulong length);
-        return new(buffer, position, (int)length);
-    }
-
-    private static string Value(CodedInputStream input, byte[] buffer, FieldDescriptor field) => field.FieldType switch
-    {
-        FieldType.Message => $"{{{Of(ReadContent(input, buffer), field.MessageType)}}}",
-        FieldType.Bytes or FieldType.String => Quoted(ReadContent(input, buffer)),
-        FieldType.Bool => input.ReadBool() ? "true" : "false",
-        FieldType.Enum when input.ReadEnum() is var number =>
-            field.EnumType.FindValueByNumber(number)?.Name ?? number.ToString(CultureInfo.InvariantCulture),
-        FieldType.UInt64 => input.ReadUInt64().ToString(CultureInfo.InvariantCulture),
-        _ => input.ReadInt64().ToString(CultureInfo.InvariantCulture),
+        FieldType.Message => $"{{{Of(content, field.MessageType)}}}",
+        FieldType.Bytes or FieldType.String => Quoted(content),
+        FieldType.Bool => number != 0 ? "true" : "false",
+        FieldType.Enum when field.EnumType.FindValueByNumber((int)number) is { } value => value.Name,
+        FieldType.UInt64 => number.ToString(CultureInfo.InvariantCulture),
+        _ => ((long)number).ToString(CultureInfo.InvariantCulture),
     };
 
     private static string Quoted(ReadOnlySpan<byte> bytes)

@@ -401,6 +401,28 @@ public sealed class KeyServiceTests : IAsyncLifetime
         Assert.StartsWith("grpc: error unmarshalling request: ", text);
     }
 
+    /// <summary>The first put also names a missing lease, so it would be logged as failed. The last has a nested field.</summary>
+    [Theory]
+    [InlineData("Put", "0a027731184d0864", "0 for field Key")]
+    [InlineData("Range", "0a01611a0101", "2 for field Limit")]
+    [InlineData("DeleteRange", "0a01611501020304", "5 for field RangeEnd")]
+    [InlineData("Txn", "120b2209120712050a01611007", "0 for field Value")]
+    public async Task A_field_with_the_wrong_wire_type_is_rejected(string method, string hex, string expected)
+    {
+        (int, string) failure = await FailureAsync(() => CallAsync("etcdserverpb.KV", method, Convert.FromHexString(hex)));
+
+        Assert.Equal((13, $"grpc: error unmarshalling request: proto: wrong wireType = {expected}"), failure);
+    }
+
+    [Fact]
+    public async Task Unknown_fields_and_groups_are_accepted()
+    {
+        // After the key come field 100 as a number, and group 101, whose field 1 is a number. Then the value follows.
+        await CallAsync("etcdserverpb.KV", "Put", Convert.FromHexString("0a0175" + "a00607" + "ab060801ac06" + "120176"));
+
+        Assert.Equal(Bytes("v"), Assert.Single(Get("u").Kvs).Value);
+    }
+
     [Fact]
     public void A_put_with_an_expired_deadline_fails_with_DeadlineExceeded()
     {
