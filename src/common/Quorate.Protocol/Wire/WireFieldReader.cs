@@ -21,21 +21,30 @@ internal ref struct WireFieldReader(ReadOnlySpan<byte> message)
     /// <summary>The bytes of a field with a given or fixed length.</summary>
     public ReadOnlySpan<byte> Content { get; private set; }
 
+    /// <summary>The position of the field in the message, including its tag.</summary>
+    public Range Extent { get; private set; }
+
     /// <summary>Moves to the next field. A group counts as one field without content.</summary>
     public bool MoveNext()
     {
+        int start = _position;
         if (!ReadField())
         {
             return false;
         }
 
         (int fieldNumber, WireType type) = (FieldNumber, Type);
-        for (int groups = type == WireType.StartGroup ? 1 : 0; groups > 0 && ReadField();)
+        for (int groups = type == WireType.StartGroup ? 1 : 0; groups > 0;)
         {
+            if (!ReadField())
+            {
+                return false;
+            }
+
             groups += Type switch { WireType.StartGroup => 1, WireType.EndGroup => -1, _ => 0 };
         }
 
-        (FieldNumber, Type) = (fieldNumber, type);
+        (FieldNumber, Type, Extent) = (fieldNumber, type, start.._position);
         return true;
     }
 

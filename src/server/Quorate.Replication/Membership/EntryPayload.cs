@@ -91,7 +91,8 @@ internal static class EntryPayload
 
     /// <summary>
     /// Parses a v3 request; returns null if it is malformed. Messages may be nested deeper than the protobuf library allows by
-    /// default, because etcd accepts transactions nested up to --max-txn-ops, and names need not be UTF-8.
+    /// default, because etcd accepts transactions nested up to --max-txn-ops. Names need not be UTF-8, and unknown groups may
+    /// have any depth.
     /// </summary>
     public static InternalRaftRequest? Parse(ReadOnlyMemory<byte> data)
     {
@@ -103,7 +104,9 @@ internal static class EntryPayload
         {
             try
             {
-                using var stream = new MemoryStream(ForeignText.Substitute(data.ToArray(), InternalRaftRequest.Descriptor));
+                byte[] copy = data.ToArray();
+                GroupEraser.Erase(copy, InternalRaftRequest.Descriptor, MaxDepth);
+                using var stream = new MemoryStream(ForeignText.Substitute(copy, InternalRaftRequest.Descriptor));
                 return InternalRaftRequest.Parser.ParseFrom(CodedInputStream.CreateWithLimits(stream, int.MaxValue, MaxDepth));
             }
             catch (InvalidProtocolBufferException)
