@@ -24,6 +24,9 @@ internal ref struct WireFieldReader(ReadOnlySpan<byte> message)
     /// <summary>The position of the field in the message, including its tag.</summary>
     public Range Extent { get; private set; }
 
+    /// <summary>The deepest nesting of groups in the fields that were read so far.</summary>
+    public int GroupDepth { get; private set; }
+
     /// <summary>Moves to the next field. A group counts as one field without content.</summary>
     public bool MoveNext()
     {
@@ -36,6 +39,7 @@ internal ref struct WireFieldReader(ReadOnlySpan<byte> message)
         (int fieldNumber, WireType type) = (FieldNumber, Type);
         for (int groups = type == WireType.StartGroup ? 1 : 0; groups > 0;)
         {
+            GroupDepth = Math.Max(GroupDepth, groups);
             if (!ReadField())
             {
                 return false;

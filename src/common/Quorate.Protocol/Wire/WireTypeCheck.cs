@@ -9,12 +9,23 @@ namespace Quorate.Protocol.Wire;
 /// </summary>
 internal static class WireTypeCheck
 {
-    /// <summary>Returns etcd's error text for the first such field; null if there is none.</summary>
+    /// <summary>
+    /// Deeper unknown groups are refused too. Near the library's limit of 100, the proposer would keep them, for example in a
+    /// stored permission, whereas the other members could read the entry only after <see cref="GroupEraser"/> had changed it.
+    /// </summary>
+    private const int MaxGroupDepth = 64;
+
+    /// <summary>Returns the error text for the first such field; null if there is none.</summary>
     /// <param name="message">A message that the protobuf library has parsed, which limits its depth.</param>
     public static string? FindError(ReadOnlySpan<byte> message, MessageDescriptor type)
     {
         for (var reader = new WireFieldReader(message); reader.MoveNext();)
         {
+            if (reader.GroupDepth > MaxGroupDepth)
+            {
+                return $"proto: groups are nested more than {MaxGroupDepth} levels deep";
+            }
+
             if (type.FindFieldByNumber(reader.FieldNumber) is not { } field)
             {
                 continue;

@@ -415,6 +415,18 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Groups_may_be_nested_only_64_levels_deep()
+    {
+        await PutWithGroupsAsync(64);
+
+        Assert.Equal((13, "grpc: error unmarshalling request: proto: groups are nested more than 64 levels deep"),
+            await FailureAsync(() => PutWithGroupsAsync(65)));
+
+        Task PutWithGroupsAsync(int depth) => CallAsync("etcdserverpb.KV", "Put",
+            [0x0a, 1, (byte)'g', .. Enumerable.Repeat<byte>(0x7b, depth), .. Enumerable.Repeat<byte>(0x7c, depth)]);
+    }
+
+    [Fact]
     public async Task Unknown_fields_and_groups_are_accepted()
     {
         // After the key come field 100 as a number, and group 101, whose field 1 is a number. Then the value follows.
