@@ -2,13 +2,14 @@ using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Upkeep.Polling;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Requests;
 
 /// <summary>Adds, removes, updates and promotes members at an operator's request (spec 03 §3).</summary>
-internal sealed class MembershipRequests(MemberContext local, Proposer proposer, ReadBarrier reads)
+internal sealed class MembershipRequests(MemberContext local, Proposer proposer, ReadBarrier reads, RemovalCheck removal)
 {
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;
@@ -48,7 +49,15 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
             throw refusal;
         }
 
-        await proposer.ProposeChangeAsync(ConfChangeType.RemoveNode, id, default, cancellation).ConfigureAwait(false);
+        try
+        {
+            await proposer.ProposeChangeAsync(ConfChangeType.RemoveNode, id, default, cancellation).ConfigureAwait(false);
+        }
+        catch (EtcdException) when (id == local.Id && removal.WasRemoved && !removal.IsReplaced)
+        {
+            // The others disconnect a member as soon as they apply its removal, so it may never hear that the entry is committed.
+            // But they have confirmed the removal, and the caller could not ask this member again.
+        }
     }
 
     /// <summary>

@@ -158,8 +158,11 @@ public sealed class MemberMistakeTests
         await using TestCluster cluster = await StartThreeAsync();
         ClusterMember removed = cluster.Members[2];
         Ctl ctl = Ctl.To(removed);
+        string id = await IdAsync(ctl, "m3");
 
-        await ctl.UntilAsync(_ => true, "member", "remove", await IdAsync(ctl, "m3"));
+        // A member that has exited cannot be asked again, and on a busy machine its last response may be cut off.
+        await Eventually.HoldsAsync(async () =>
+            (await ctl.TryAsync("member", "remove", id)).ExitCode == 0 || removed.Program!.HasExited);
         removed.Wipe();
 
         Assert.Equal(0, await removed.Program!.ExitAsync());

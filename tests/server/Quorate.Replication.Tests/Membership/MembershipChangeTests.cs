@@ -182,6 +182,40 @@ public sealed class MembershipChangeTests
         Assert.DoesNotContain(leaving.Lines, line => line.Contains("waits-for=", StringComparison.Ordinal));
     }
 
+    [Fact]
+    public void A_member_that_removes_itself_reports_success_even_if_it_never_hears_of_the_commit()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        cluster.RunFor(s_untilHealthy);
+        Server.Replication.Member leader = cluster.Leader.Running;
+        Server.Replication.Member leaving = cluster.Machines.First(machine => !machine.Running.IsLeader).Running;
+        ulong committed = leader.CommittedIndex;
+        cluster.Loses = message => message.To == leaving.Id && message.Commit > committed;
+
+        Task removal = leaving.RemoveMemberAsync(leaving.Id, CancellationToken.None);
+        cluster.Until(() => leader.IsRemoved(leaving.Id));
+        leaving.ReportRemoved();
+        cluster.Until(() => removal.IsCompleted);
+
+        Assert.Null(removal.Exception);
+        Assert.Equal(committed, leaving.AppliedIndex);
+    }
+
+    [Fact]
+    public void A_member_that_stops_before_its_own_removal_is_committed_reports_an_error()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        cluster.RunFor(s_untilHealthy);
+        VirtualMember leaving = cluster.Machines.First(machine => !machine.Running.IsLeader);
+        cluster.Loses = message => message.Type == Raft.MessageType.Prop;
+
+        Task removal = leaving.Running.RemoveMemberAsync(leaving.Running.Id, CancellationToken.None);
+        cluster.RunFor(TimeSpan.FromSeconds(1));
+        leaving.Stop();
+
+        Expect(EtcdErrors.ServerStopped, () => cluster.Wait(removal));
+    }
+
     /// <summary>The removed member relies on this when it stops.</summary>
     [Theory]
     [InlineData(true)]

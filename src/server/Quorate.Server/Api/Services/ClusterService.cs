@@ -28,7 +28,9 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
     {
         await services.Member.RemoveMemberAsync(request.ID, context.CancellationToken).ConfigureAwait(false);
         var response = new MemberRemoveResponse { Header = services.Header(0) };
-        response.Members.AddRange(All());
+
+        // A member that has learned of its own removal from its peers has not applied it, and still lists itself.
+        response.Members.AddRange(All().Where(member => member.ID != request.ID));
         return response;
     }
 
