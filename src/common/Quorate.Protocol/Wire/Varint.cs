@@ -1,4 +1,5 @@
 using System.Numerics;
+using System.Runtime.CompilerServices;
 
 namespace Quorate.Protocol.Wire;
 
@@ -29,7 +30,20 @@ internal static class Varint
     /// Reads a number, and advances the position past it. Returns false if the data ends first, or if the number has too many
     /// bytes.
     /// </summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static bool TryRead(ReadOnlySpan<byte> data, ref int position, out ulong value)
+    {
+        // Most tags and lengths take one byte.
+        if ((uint)position < (uint)data.Length && data[position] < More)
+        {
+            value = data[position++];
+            return true;
+        }
+
+        return TryReadLong(data, ref position, out value);
+    }
+
+    private static bool TryReadLong(ReadOnlySpan<byte> data, ref int position, out ulong value)
     {
         ulong result = 0;
         for (int shift = 0; shift < MaxSize * Bits && position < data.Length; shift += Bits)

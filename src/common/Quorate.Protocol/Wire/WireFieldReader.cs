@@ -1,4 +1,4 @@
-using Google.Protobuf.Reflection;
+using System.Runtime.CompilerServices;
 using static Google.Protobuf.WireFormat;
 
 namespace Quorate.Protocol.Wire;
@@ -9,73 +9,65 @@ namespace Quorate.Protocol.Wire;
 internal ref struct WireFieldReader(ReadOnlySpan<byte> message)
 {
     private readonly ReadOnlySpan<byte> _message = message;
+    private int _start;
+    private int _length;
     private int _position;
+    private ulong _tag;
 
-    public int FieldNumber { get; private set; }
+    /// <summary>The number in the lower 32 bits of the tag, which are all that the protobuf library reads.</summary>
+    public readonly int FieldNumber => GetTagFieldNumber((uint)_tag);
 
-    public WireType Type { get; private set; }
+    public readonly WireType Type => GetTagWireType((uint)_tag);
+
+    /// <summary>Whether the tag has more than 32 bits.</summary>
+    public readonly bool HasWideTag => _tag > uint.MaxValue;
 
     /// <summary>The value of a varint field.</summary>
     public ulong Number { get; private set; }
 
     /// <summary>The bytes of a field with a given or fixed length.</summary>
-    public ReadOnlySpan<byte> Content { get; private set; }
+    public readonly ReadOnlySpan<byte> Content => _message.Slice(_position - _length, _length);
 
     /// <summary>The position of the field in the message, including its tag.</summary>
-    public Range Extent { get; private set; }
+    public readonly Range Extent => _start.._position;
 
     /// <summary>The deepest nesting of groups in the fields that were read so far.</summary>
     public int GroupDepth { get; private set; }
 
     /// <summary>Moves to the next field. A group counts as one field without content.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool MoveNext()
     {
-        int start = _position;
-        if (!ReadField())
-        {
-            return false;
-        }
+        _start = _position;
+        return ReadField() && (Type != WireType.StartGroup || SkipGroup());
+    }
 
-        (int fieldNumber, WireType type) = (FieldNumber, Type);
-        for (int groups = type == WireType.StartGroup ? 1 : 0; groups > 0;)
+    private bool SkipGroup()
+    {
+        ulong tag = _tag;
+        for (int groups = 1; groups > 0; groups += Type switch { WireType.StartGroup => 1, WireType.EndGroup => -1, _ => 0 })
         {
             GroupDepth = Math.Max(GroupDepth, groups);
             if (!ReadField())
             {
                 return false;
             }
-
-            groups += Type switch { WireType.StartGroup => 1, WireType.EndGroup => -1, _ => 0 };
         }
 
-        (FieldNumber, Type, Extent) = (fieldNumber, type, start.._position);
+        _tag = tag;
         return true;
     }
 
-    /// <summary>Whether the current field is encoded as one value of the declared type.</summary>
-    public readonly bool HasTypeOf(FieldDescriptor field) => Type == field.FieldType switch
-    {
-        FieldType.Message or FieldType.Bytes or FieldType.String => WireType.LengthDelimited,
-        FieldType.Fixed32 or FieldType.SFixed32 or FieldType.Float => WireType.Fixed32,
-        FieldType.Fixed64 or FieldType.SFixed64 or FieldType.Double => WireType.Fixed64,
-        _ => WireType.Varint,
-    };
-
     private bool ReadField()
     {
-        if (!Varint.TryRead(_message, ref _position, out ulong tag))
-        {
-            return false;
-        }
-
-        // Like the protobuf parser, use only the lower 32 bits of a tag and of a length.
-        (FieldNumber, Type) = (GetTagFieldNumber((uint)tag), GetTagWireType((uint)tag));
         ulong number = 0;
-        if (Type is WireType.Varint or WireType.LengthDelimited && !Varint.TryRead(_message, ref _position, out number))
+        if (!Varint.TryRead(_message, ref _position, out _tag)
+            || (Type is WireType.Varint or WireType.LengthDelimited && !Varint.TryRead(_message, ref _position, out number)))
         {
             return false;
         }
 
+        // Like the protobuf parser, use only the lower 32 bits of a length.
         uint length = Type switch
         {
             WireType.LengthDelimited => (uint)number,
@@ -89,8 +81,8 @@ internal ref struct WireFieldReader(ReadOnlySpan<byte> message)
         }
 
         Number = number;
-        Content = _message.Slice(_position, (int)length);
-        _position += Content.Length;
+        _length = (int)length;
+        _position += _length;
         return true;
     }
 }

@@ -1,23 +1,22 @@
-using Google.Protobuf.Reflection;
 using static Google.Protobuf.WireFormat;
 
 namespace Quorate.Protocol.Wire;
 
 /// <summary>
 /// Finds known fields that have the wrong wire type. The protobuf library keeps them as unknown fields and encodes them again,
-/// whereas the parser of etcd up to 3.6 refuses the message. So they must not get into the log, which Go members have to parse.
+/// whereas the parser of etcd 3.5 refuses the message. So they must not get into the log, which Go members have to parse.
 /// </summary>
 internal static class WireTypeCheck
 {
     /// <summary>
     /// Deeper unknown groups are refused too. Near the library's limit of 100, the proposer would keep them, for example in a
-    /// stored permission, whereas the other members could read the entry only after <see cref="GroupEraser"/> had changed it.
+    /// stored permission, whereas the others could read the entry only after <see cref="UnknownFieldEraser"/> had changed it.
     /// </summary>
     private const int MaxGroupDepth = 64;
 
     /// <summary>Returns the error text for the first such field; null if there is none.</summary>
     /// <param name="message">A message that the protobuf library has parsed, which limits its depth.</param>
-    public static string? FindError(ReadOnlySpan<byte> message, MessageDescriptor type)
+    public static string? FindError(ReadOnlySpan<byte> message, WireSchema type)
     {
         for (var reader = new WireFieldReader(message); reader.MoveNext();)
         {
@@ -26,18 +25,18 @@ internal static class WireTypeCheck
                 return $"proto: groups are nested more than {MaxGroupDepth} levels deep";
             }
 
-            if (type.FindFieldByNumber(reader.FieldNumber) is not { } field)
+            if (type.Find(reader.FieldNumber) is not { } field)
             {
                 continue;
             }
 
             // Repeated numbers may be packed into one field with a length.
-            if (!reader.HasTypeOf(field) && !(field.IsRepeated && reader.Type == WireType.LengthDelimited))
+            if (reader.Type != field.Type && !(field.Descriptor.IsRepeated && reader.Type == WireType.LengthDelimited))
             {
-                return $"proto: wrong wireType = {(int)reader.Type} for field {field.PropertyName}";
+                return $"proto: wrong wireType = {(int)reader.Type} for field {field.Descriptor.PropertyName}";
             }
 
-            if (field.FieldType == FieldType.Message && FindError(reader.Content, field.MessageType) is { } error)
+            if (field.Message is { } nested && FindError(reader.Content, nested) is { } error)
             {
                 return error;
             }

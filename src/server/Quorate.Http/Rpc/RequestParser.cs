@@ -23,6 +23,9 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
     /// </summary>
     private const int FewParts = 512;
 
+    /// <summary>The fields of the request's type. Threads that race to build this table build equal ones.</summary>
+    private WireSchema? _schema;
+
     /// <summary>Estimates the memory in bytes that a message with its prefix takes once it is parsed.</summary>
     public long CostOf(ReadOnlySpan<byte> frame, GrpcCall call)
     {
@@ -50,7 +53,7 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
         size = message.Length;
         if (frame[0] == 0)
         {
-            return size <= GrpcStreamBase.SmallRequest && PartsOf(message) <= FewParts ? Parse(message, call) : null;
+            return size <= GrpcStreamBase.SmallRequest ? ParseIfFewParts(message, call) : null;
         }
 
         return size <= RequestDecompression.StepSize ? TryParseCompressed(message, call, out size) : null;
@@ -65,11 +68,11 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
         call.ThrowIfCancelled();
         if (frame[0] == 0)
         {
-            return (Parse(message, call), length);
+            return (Parse(message, PartsOf(message), call), length);
         }
 
         message = await RequestDecompression.DecompressAsync(message, observer.MaxReceiveBytes, call, job).ConfigureAwait(false);
-        T request = Parse(message, call);
+        T request = Parse(message, PartsOf(message), call);
         OutputBuffer.Return(message.Array!);
         return (request, message.Count);
     }
@@ -78,17 +81,18 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
     {
         Span<byte> space = stackalloc byte[RequestDecompression.StepSize];
         size = RequestDecompression.TryDecompress(message, space);
-        return size >= 0 && size <= observer.MaxReceiveBytes && PartsOf(space[..size]) <= FewParts
-            ? Parse(space[..size], call)
-            : null;
+        return size >= 0 && size <= observer.MaxReceiveBytes ? ParseIfFewParts(space[..size], call) : null;
     }
+
+    private T? ParseIfFewParts(ReadOnlySpan<byte> message, GrpcCall call) =>
+        PartsOf(message) is <= FewParts and int parts ? Parse(message, parts, call) : null;
 
     private static int PartsOf(ReadOnlySpan<byte> message) => typeof(T) == typeof(TxnRequest) ? TxnPartCounter.Count(message) : 0;
 
-    private T Parse(ReadOnlySpan<byte> message, GrpcCall call)
+    private T Parse(ReadOnlySpan<byte> message, int parts, GrpcCall call)
     {
         observer.Received(call, message.Length);
-        if (PartsOf(message) is > 0 and int parts)
+        if (parts > 0)
         {
             observer.CheckTxnParts(parts);
             call.Stream.Charge((long)parts * TxnPartCounter.ParsedSize);
@@ -97,7 +101,8 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
         try
         {
             T request = reader(message);
-            return request is IMessage parsed && WireTypeCheck.FindError(message, parsed.Descriptor) is { } error
+            _schema ??= request is IMessage parsed ? WireSchema.Of(parsed.Descriptor) : null;
+            return _schema is { } schema && WireTypeCheck.FindError(message, schema) is { } error
                 ? throw Malformed(error)
                 : request;
         }

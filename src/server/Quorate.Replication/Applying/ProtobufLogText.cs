@@ -24,7 +24,7 @@ internal static class ProtobufLogText
         var text = new StringBuilder();
         for (var reader = new WireFieldReader(bytes); reader.MoveNext();)
         {
-            if (type.FindFieldByNumber(reader.FieldNumber) is { } field && reader.HasTypeOf(field))
+            if (type.FindFieldByNumber(reader.FieldNumber) is { } field && reader.Type == WireSchema.TypeOf(field))
             {
                 text.Append(text.Length > 0 ? " " : "").Append(field.Name);
                 _ = field is { FieldType: FieldType.Bytes, Name: "value" }

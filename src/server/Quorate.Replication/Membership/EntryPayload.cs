@@ -22,6 +22,8 @@ internal static class EntryPayload
     /// </summary>
     private const int MaxDepth = 1000;
 
+    private static readonly WireSchema s_request = WireSchema.Of(InternalRaftRequest.Descriptor);
+
     /// <summary>
     /// Reads the request's id and whether it is a v2 request, without parsing the rest. Returns false if the part that it reads
     /// is not valid protobuf. The id is 0 if the data has none.
@@ -91,28 +93,20 @@ internal static class EntryPayload
 
     /// <summary>
     /// Parses a v3 request; returns null if it is malformed. Messages may be nested deeper than the protobuf library allows by
-    /// default, because etcd accepts transactions nested up to --max-txn-ops. Names need not be UTF-8, and unknown groups may
-    /// have any depth.
+    /// default, because etcd accepts transactions nested up to --max-txn-ops. Names need not be UTF-8, and all unknown fields
+    /// that etcd ignores are ignored.
     /// </summary>
     public static InternalRaftRequest? Parse(ReadOnlyMemory<byte> data)
     {
         try
         {
-            return ZeroCopyRequestParser.Parse(data);
+            return UnknownFieldEraser.FindsWideTag(data.Span, s_request, MaxDepth)
+                ? ParseCopy(data)
+                : ZeroCopyRequestParser.Parse(data);
         }
         catch (InvalidProtocolBufferException)
         {
-            try
-            {
-                byte[] copy = data.ToArray();
-                GroupEraser.Erase(copy, InternalRaftRequest.Descriptor, MaxDepth);
-                using var stream = new MemoryStream(ForeignText.Substitute(copy, InternalRaftRequest.Descriptor));
-                return InternalRaftRequest.Parser.ParseFrom(CodedInputStream.CreateWithLimits(stream, int.MaxValue, MaxDepth));
-            }
-            catch (InvalidProtocolBufferException)
-            {
-                return null;
-            }
+            return ParseCopy(data);
         }
     }
 
@@ -241,6 +235,22 @@ internal static class EntryPayload
         Time = 0,
         Stream = false,
     }.ToByteArray();
+
+    /// <summary>Parses a copy of a v3 request, in which all that the protobuf library refuses or misreads is replaced.</summary>
+    private static InternalRaftRequest? ParseCopy(ReadOnlyMemory<byte> data)
+    {
+        try
+        {
+            byte[] copy = data.ToArray();
+            UnknownFieldEraser.Erase(copy, s_request, MaxDepth);
+            using var stream = new MemoryStream(ForeignText.Substitute(copy, InternalRaftRequest.Descriptor));
+            return InternalRaftRequest.Parser.ParseFrom(CodedInputStream.CreateWithLimits(stream, int.MaxValue, MaxDepth));
+        }
+        catch (InvalidProtocolBufferException)
+        {
+            return null;
+        }
+    }
 
     private static bool IsMethod(ReadOnlySpan<byte> text) =>
         text.SequenceEqual("PUT"u8) || text.SequenceEqual("POST"u8) || text.SequenceEqual("DELETE"u8)
