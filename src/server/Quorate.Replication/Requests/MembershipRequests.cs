@@ -53,7 +53,7 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
         {
             await proposer.ProposeChangeAsync(ConfChangeType.RemoveNode, id, default, cancellation).ConfigureAwait(false);
         }
-        catch (EtcdException) when (id == local.Id && removal.WasRemoved && !removal.IsReplaced)
+        catch (EtcdException) when (id == local.Id && removal.IsKnownToMajority)
         {
             // The others disconnect a member as soon as they apply its removal, so it may never hear that the entry is committed.
             // But they have confirmed the removal, and the caller could not ask this member again.

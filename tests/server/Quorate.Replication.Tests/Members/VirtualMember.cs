@@ -230,7 +230,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
                 Settings = found.Running.Options.ClusterWideSettings,
                 RunsGo = found.ImitatesGo,
                 HasDiverged = found.Running.Divergence.Reason is not null,
-                StatusOfAsker = Member is null
+                StatusOfAsker = Member is null || found.ImitatesGo
                     ? null
                     : found.Running.FindStanding(found.Running.Loop.Node.LogEntries, Member.Id),
             }

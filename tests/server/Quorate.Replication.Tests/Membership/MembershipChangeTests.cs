@@ -216,6 +216,23 @@ public sealed class MembershipChangeTests
         Expect(EtcdErrors.ServerStopped, () => cluster.Wait(removal));
     }
 
+    [Fact]
+    public void A_failed_member_does_not_report_its_removal_because_one_Go_peer_does_not_list_it()
+    {
+        var cluster = new VirtualCluster("a", "b", "c");
+        cluster[0].Adjust = options => options with { StrictReconfigCheck = false };
+        cluster.Machines.ForEach(machine => machine.Start());
+        cluster.RunFor(s_untilHealthy);
+        Server.Replication.Member failed = cluster[0].Running;
+        cluster[1].ImitatesGo = true;
+        cluster[1].ReportedMember = member => member.Id == failed.Id ? member with { Id = 1 } : member;
+
+        failed.Fail("database", new IOException("the disk is gone"));
+        cluster.Wait(failed.Stopped);
+
+        Expect(EtcdErrors.ServerStopped, () => cluster.Wait(failed.RemoveMemberAsync(failed.Id, CancellationToken.None)));
+    }
+
     /// <summary>The removed member relies on this when it stops.</summary>
     [Theory]
     [InlineData(true)]
