@@ -11,7 +11,7 @@ internal sealed class WireSchema
 {
     private readonly Field?[] _fields;
 
-    /// <param name="built">The tables that were begun so far. They end the recursion, because a transaction contains itself.</param>
+    /// <param name="built">The tables begun so far. They end the recursion, because a transaction contains itself.</param>
     private WireSchema(MessageDescriptor type, Dictionary<MessageDescriptor, WireSchema> built)
     {
         built.Add(type, this);

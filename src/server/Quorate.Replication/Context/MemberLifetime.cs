@@ -32,6 +32,12 @@ internal sealed class MemberLifetime(bool hasThreads, MemberLogger log, Supervis
     public bool IsRemoved => Volatile.Read(ref _isRemoved) != 0;
 
     /// <summary>
+    /// Whether a majority of the remaining voters has applied this member's removal. The word of one member of etcd is not
+    /// enough, because it may just not have applied this member's addition yet.
+    /// </summary>
+    public bool IsRemovalKnownToMajority { get; set; }
+
+    /// <summary>
     /// Whether the member is stopping, or was removed and only answers its peers. Clients should then use another member.
     /// </summary>
     public bool IsLeaving => IsEnding || IsRemoved;

@@ -2,14 +2,13 @@ using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Upkeep.Polling;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Requests;
 
 /// <summary>Adds, removes, updates and promotes members at an operator's request (spec 03 §3).</summary>
-internal sealed class MembershipRequests(MemberContext local, Proposer proposer, ReadBarrier reads, RemovalCheck removal)
+internal sealed class MembershipRequests(MemberContext local, Proposer proposer, ReadBarrier reads)
 {
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;
@@ -53,7 +52,7 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
         {
             await proposer.ProposeChangeAsync(ConfChangeType.RemoveNode, id, default, cancellation).ConfigureAwait(false);
         }
-        catch (EtcdException) when (id == local.Id && removal.IsKnownToMajority)
+        catch (EtcdException) when (id == local.Id && local.Lifetime.IsRemovalKnownToMajority)
         {
             // The others disconnect a member as soon as they apply its removal, so it may never hear that the entry is committed.
             // But they have confirmed the removal, and the caller could not ask this member again.

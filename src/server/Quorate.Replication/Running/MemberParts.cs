@@ -53,7 +53,7 @@ internal sealed class MemberParts
         LostDataCheck = new LostDataCheck(local, start, applier);
         Removal = new RemovalCheck(local);
         NoSpaceAlarm = new NoSpaceAlarm(local, applier, Proposer);
-        MembershipRequests = new MembershipRequests(local, Proposer, Reads, Removal);
+        MembershipRequests = new MembershipRequests(local, Proposer, Reads);
         LoopCallbacks = new LoopCallbacks(local, TickTasks, LostDataCheck, Removal, NoSpaceAlarm,
             new MemoryAlarm(local, stores, Proposer));
         var loop = new MemberLoop(local, node, LoopCallbacks, batcher, writer, applier);

@@ -41,12 +41,6 @@ internal sealed class RemovalCheck(MemberContext local)
     /// <summary>Whether the member ends, or has ended, because it was removed.</summary>
     public bool WasRemoved { get; private set; }
 
-    /// <summary>
-    /// Whether a majority of the remaining voters has applied the removal. <see cref="WasRemoved"/> needs less evidence: after a
-    /// file error, it believes a single member of etcd, which may just not have applied this member's addition yet.
-    /// </summary>
-    public bool IsKnownToMajority { get; private set; }
-
     /// <summary>Whether a forced recovery has removed this member. The recovered cluster does not need its vote then.</summary>
     public bool IsReplaced { get; private set; }
 
@@ -128,8 +122,8 @@ internal sealed class RemovalCheck(MemberContext local)
             }
 
             WasRemoved = true;
-            IsKnownToMajority = isKnown && !IsReplaced;
-            HasHandedOver = IsKnownToMajority && local.Options.CanBeSpare
+            local.Lifetime.IsRemovalKnownToMajority = isKnown && !IsReplaced;
+            HasHandedOver = isKnown && !IsReplaced && local.Options.CanBeSpare
                 && (SeatHandover.HasSuccessor(local.Cluster.Sorted, local.Id) || SeatHandover.HasSuccessor(_newest, local.Id));
             if (HasHandedOver)
             {
