@@ -15,6 +15,7 @@ namespace Quorate.Server.Tests.Api;
 public sealed class GatewayMemoryTests : IAsyncLifetime
 {
     private const int Limit = 1 << 20;
+    private const int BodyLength = 4_000_000;
 
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(60);
 
@@ -90,6 +91,21 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData(100, "Grpc-Timeout: 200m\r\n", "504")]
+    [InlineData(Limit + 100, "", "429")]
+    [InlineData(Limit + 100, "Connection: close\r\n", "429")]
+    public async Task An_HTTP1_client_can_finish_sending_a_request_that_was_refused(int sent, string headers, string status)
+    {
+        await using Stream connection = await StallAsync(sent, headers);
+        byte[] start = new byte["HTTP/1.1 200".Length];
+        await connection.ReadExactlyAsync(start).AsTask().WaitAsync(s_timeout);
+
+        await connection.WriteAsync(new byte[BodyLength - Put(sent)[..^2].Length]).AsTask().WaitAsync(s_timeout);
+
+        Assert.Equal($"HTTP/1.1 {status}", Encoding.UTF8.GetString(start));
+    }
+
+    [Theory]
     [InlineData("/v3/kv/put")]
     [InlineData("/v3/lease/keepalive")]
     public async Task A_WebSocket_request_that_exceeds_the_memory_budget_is_refused(string path)
@@ -97,7 +113,9 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
         using var timeout = new CancellationTokenSource(s_timeout);
         using var socket = new ClientWebSocket();
         await socket.ConnectAsync(new Uri($"ws://localhost{path}"), _server.Http1, timeout.Token);
-        await socket.SendAsync(Encoding.UTF8.GetBytes(Put(Limit + 100)), WebSocketMessageType.Text, true, timeout.Token);
+
+        // No socket can buffer this much, so the client is still sending when it is refused.
+        await socket.SendAsync(Encoding.UTF8.GetBytes(Put(8 * Limit)), WebSocketMessageType.Text, true, timeout.Token);
         byte[] answer = new byte[1000];
         WebSocketReceiveResult received = await socket.ReceiveAsync(answer, timeout.Token);
         Assert.Contains(MemoryBudget.ShortageText, Encoding.UTF8.GetString(answer, 0, received.Count));
@@ -131,7 +149,7 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
     {
         Stream connection = _server.Connect("h1");
         await connection.WriteAsync(Encoding.UTF8.GetBytes(
-            $"POST /v3/kv/put HTTP/1.1\r\nHost: x\r\n{headers}Content-Length: 2000000\r\n\r\n{Put(length)[..^2]}"));
+            $"POST /v3/kv/put HTTP/1.1\r\nHost: x\r\n{headers}Content-Length: {BodyLength}\r\n\r\n{Put(length)[..^2]}"));
         return connection;
     }
 

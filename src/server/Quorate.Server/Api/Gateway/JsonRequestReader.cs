@@ -109,7 +109,7 @@ internal sealed class JsonRequestReader(HttpRequest http, CallMemory memory, Gat
                 await AdmitAsync(json.Length, cancellation);
             }
 
-            ReadResult read = await _body.ReadAsync(cancellation);
+            ReadResult read = await ReadBodyAsync(cancellation);
             ReadOnlySequence<byte> bytes = read.Buffer.Slice(0, Math.Min(read.Buffer.Length, BytesInARow));
             bytes = isStream ? bytes.Slice(0, _scanner.Scan(bytes)) : bytes;
             long length = json.Length + bytes.Length;
@@ -128,6 +128,25 @@ internal sealed class JsonRequestReader(HttpRequest http, CallMemory memory, Gat
                 return !isStream || _scanner.IsComplete;
             }
         }
+    }
+
+    /// <summary>
+    /// Reads from the body, and leaves it readable if the call is cancelled. Kestrel can then discard the rest, so that a client
+    /// that is still sending gets its refusal. After a read that a token has cancelled, it would close the connection at once.
+    /// </summary>
+    private async ValueTask<ReadResult> ReadBodyAsync(CancellationToken cancellation)
+    {
+        cancellation.ThrowIfCancellationRequested();
+        using CancellationTokenRegistration waking =
+            cancellation.UnsafeRegister(static body => ((PipeReader)body!).CancelPendingRead(), _body);
+        ReadResult read = await _body.ReadAsync(CancellationToken.None);
+        if (read.IsCanceled)
+        {
+            _body.AdvanceTo(read.Buffer.Start);
+            throw new OperationCanceledException(cancellation);
+        }
+
+        return read;
     }
 
     private async Task AdmitAsync(int received, CancellationToken cancellation)

@@ -84,21 +84,25 @@ internal sealed class WebSocketCall(WebSocket socket)
         return new DefaultHttpContext(features);
     }
 
-    /// <summary>Receives requests until the client closes its side, which cancels the call.</summary>
+    /// <summary>
+    /// Receives requests until the client closes its side, which cancels the call. What arrives after the end of the call is
+    /// discarded, because many clients read their refusal only when they have sent the whole request.
+    /// </summary>
     private async Task ReceiveAsync(bool takesOne, CancellationTokenSource ended, CancellationToken broken)
     {
         Memory<byte> buffer = new byte[4096];
         bool isWhole = false;
+        using CancellationTokenRegistration discarding = ended.Token.Register(_requests.Writer.CancelPendingFlush);
         try
         {
             while (await socket.ReceiveAsync(buffer, broken) is { MessageType: not WebSocketMessageType.Close } piece)
             {
-                if (isWhole)
+                if (isWhole || ended.IsCancellationRequested)
                 {
                     continue;
                 }
 
-                await _requests.Writer.WriteAsync(buffer[..piece.Count], ended.Token);
+                await _requests.Writer.WriteAsync(buffer[..piece.Count], broken);
                 isWhole = takesOne && piece.EndOfMessage;
                 if (isWhole)
                 {
@@ -108,7 +112,7 @@ internal sealed class WebSocketCall(WebSocket socket)
         }
         catch (Exception error) when (error is WebSocketException or OperationCanceledException)
         {
-            // The client has disconnected, or the call has ended.
+            // The client has disconnected, or has not closed its side in time.
         }
 
         await ended.CancelAsync();
