@@ -66,7 +66,7 @@ internal static class MetricsServer
         if ((host is "" or "localhost" || IPAddress.TryParse(host, out ip))
             && ushort.TryParse(text[(colon + 1)..], NumberStyles.None, CultureInfo.InvariantCulture, out ushort port))
         {
-            return new IPEndPoint(BoundSockets.OrEverywhere(ip), port);
+            return new ListeningEndPoint(BoundSockets.OrEverywhere(ip), port);
         }
 
         throw CommandException.BadArguments(

@@ -89,7 +89,7 @@ internal sealed class BoundSockets(bool reusesPort) : IDisposable
 
     public static EndPoint PlaceOf(EtcdUrl url) => url.IsUnix
         ? new UnixDomainSocketEndPoint(url.UnixPath)
-        : new IPEndPoint(url.Host switch
+        : new ListeningEndPoint(url.Host switch
         {
             "localhost" => IPAddress.Loopback,
             "" => Everywhere,

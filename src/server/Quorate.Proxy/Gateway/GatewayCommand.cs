@@ -117,7 +117,7 @@ internal static class GatewayCommand
             }
         }
 
-        return new IPEndPoint(HostLookup.PreferIPv4(own), port);
+        return new ListeningEndPoint(HostLookup.PreferIPv4(own), port);
     }
 
     private static void Check(int port, string address)

@@ -55,12 +55,21 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
     {
         using (client)
         {
+            try
+            {
+                Prepare(client);
+            }
+            catch (SocketException)
+            {
+                // macOS refuses options for a connection that was reset. That is no reason to deactivate a member.
+                return;
+            }
+
             while (Next() is { } target)
             {
                 try
                 {
                     using Socket member = await ConnectAsync(target, cancellation).ConfigureAwait(false);
-                    Prepare(client);
                     Prepare(member);
 
                     // Close the connection if the member acknowledges no data for this long, because its host has probably
