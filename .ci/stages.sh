@@ -58,7 +58,9 @@ stage_build() {
 
 stage_unit() {
   check "first steps" timeout 300 dotnet run -c Release --no-build --project samples/FirstSteps -- --once
-  run_tests unit dotnet test -c Release --max-parallel-test-modules 1 # the command of the README
+  # No test may depend on such variables. The feed of packages needs no proxy here, because the build has restored them.
+  http_proxy=http://127.0.0.1:1 no_proxy=localhost,127.0.0.1 ETCD_NAME=other ETCDCTL_USER=no:body AWS_PROFILE=missing \
+    run_tests unit dotnet test -c Release --max-parallel-test-modules 1 # the command of the README
   # The file layer of Windows and macOS.
   QUORATE_PORTABLE_FILES=1 run_tests portable-files \
     dotnet test -c Release --no-build --project tests/server/Quorate.Storage.Tests --filter-not-class '*Crash*'

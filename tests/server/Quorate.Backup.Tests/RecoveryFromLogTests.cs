@@ -55,7 +55,7 @@ public sealed class RecoveryFromLogTests : IDisposable
     {
         string path = $"{_folder}/{name}/member/snap/db";
         byte[] content = File.ReadAllBytes(path);
-        content.AsSpan(2 * Environment.SystemPageSize).Clear();
+        content.AsSpan(2 * new Storage.Bolt.BoltOptions().PageSize).Clear();
         File.Delete(path);
         if (damage != "deleted")
         {

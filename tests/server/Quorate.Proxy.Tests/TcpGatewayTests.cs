@@ -46,21 +46,21 @@ public sealed class TcpGatewayTests
 
     /// <summary>
     /// Waits until /proc/net/tcp shows the keepalive timer for a connection. While sent data is unacknowledged, that file shows
-    /// the retransmission timer instead.
+    /// the retransmission timer instead. The file is no snapshot: while other sockets open and close, it omits and repeats lines.
     /// </summary>
     private static async Task WaitForKeepAliveTimerAsync(int localPort, int remotePort)
     {
-        const string KeepAlive = "02";
+        const string KeepAlive = "02", Established = "01";
         string local = localPort.ToString("X4", CultureInfo.InvariantCulture),
             remote = remotePort.ToString("X4", CultureInfo.InvariantCulture);
         string timer = "";
         await Eventually.HoldsAsync(() =>
         {
-            timer = File.ReadLines("/proc/net/tcp").Concat(File.ReadLines("/proc/net/tcp6"))
+            timer = Directory.GetFiles("/proc/net", "tcp*").SelectMany(File.ReadLines)
                 .Select(line => line.Split(' ', StringSplitOptions.RemoveEmptyEntries))
-                .Single(parts => parts[1].EndsWith($":{local}", StringComparison.Ordinal)
-                && parts[2].EndsWith($":{remote}", StringComparison.Ordinal))[5]
-                .Split(':')[0];
+                .Where(parts => parts[1].EndsWith($":{local}", StringComparison.Ordinal)
+                    && parts[2].EndsWith($":{remote}", StringComparison.Ordinal) && parts[3] == Established)
+                .Select(parts => parts[5].Split(':')[0]).FirstOrDefault("missing");
             return timer == KeepAlive;
         }, () => $"the timer of the connection from {localPort} to {remotePort} is {timer}, not {KeepAlive}");
     }

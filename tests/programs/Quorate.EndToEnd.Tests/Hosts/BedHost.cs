@@ -104,7 +104,6 @@ internal sealed class BedHost : IAsyncDisposable
             cd "$0"
             for file in hosts resolv.conf nsswitch.conf; do mount -n --bind $file /etc/$file; done
             echo {Name} > /proc/sys/kernel/hostname
-            unset http_proxy https_proxy all_proxy HTTP_PROXY HTTPS_PROXY ALL_PROXY
             {_memory?.EnterCommand}
             exec "$@"
             """,

@@ -2,18 +2,11 @@ using System.Diagnostics;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
-/// <summary>
-/// Builds the environment of the programs under test: the test process's variables, except those that configure etcd.
-/// </summary>
+/// <summary>Builds the environment of the programs under test, from what <see cref="CallerEnvironment"/> has left.</summary>
 public static class ProcessEnvironment
 {
     public static void Clean(ProcessStartInfo start, IReadOnlyDictionary<string, string>? additions)
     {
-        foreach (string name in start.Environment.Keys.Where(name => name.StartsWith("ETCD", StringComparison.Ordinal)).ToArray())
-        {
-            start.Environment.Remove(name);
-        }
-
         // Disable dynamic PGO, because these short-lived programs exit before it could pay off.
         start.Environment["DOTNET_TieredPGO"] = "0";
 

@@ -1,0 +1,28 @@
+using System.Runtime.CompilerServices;
+
+namespace Quorate.Tests.Systems;
+
+/// <summary>Hides the caller's settings from the tests, and from the programs that they start.</summary>
+internal static class CallerEnvironment
+{
+    private static readonly string[] s_prefixes =
+    [
+        "ETCD", "AWS_", "OTEL_", "NOTIFY_SOCKET", "HTTP_PROXY", "HTTPS_PROXY", "ALL_PROXY", "NO_PROXY", "GRPC_PROXY",
+    ];
+
+    /// <summary>Runs before any test, because .NET reads the proxy variables only once.</summary>
+    [ModuleInitializer]
+    internal static void Clear()
+    {
+        foreach (string name in Environment.GetEnvironmentVariables().Keys)
+        {
+            if (s_prefixes.Any(prefix => name.StartsWith(prefix, StringComparison.OrdinalIgnoreCase)))
+            {
+                Environment.SetEnvironmentVariable(name, null);
+            }
+        }
+
+        // Without the variables, Windows and macOS would use the proxy of the system's settings.
+        HttpClient.DefaultProxy = new System.Net.WebProxy();
+    }
+}
