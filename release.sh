@@ -34,6 +34,8 @@ done < <(
   for tag in $(git tag --merged HEAD --list 'v[0-9]*'); do echo "${tag#v} $(git rev-parse "$tag^{commit}")"; done
 )
 [ -z "$(git status --porcelain)" ] || echo "release.sh: this has changes that are not in commit ${head:0:10}" >&2
+sdk=$(dotnet --version)
+grep -qF "\"$sdk\"" .ci/sdk/global.json || echo "release.sh: the SDK $sdk is not the tested one of .ci/sdk/global.json" >&2
 
 own=linux-$(uname -m | sed -e s/x86_64/x64/ -e s/aarch64/arm64/)
 declare -A executables=()
@@ -107,7 +109,7 @@ dotnet pack .ci/Packages.slnf -c Release -o "$out/packages" -v quiet --nologo -c
 dotnet restore .ci/Programs.slnf -v quiet
 dotnet tool exec --yes cyclonedx@6.3.1 -- .ci/Programs.slnf --disable-package-restore --exclude-dev --no-serial-number \
   --framework net10.0 --set-name quorate --set-version "$version" --output-format Json --output "$work" --filename sbom >/dev/null
-dotnet run deploy/sbom.cs -- "$work/sbom" "$out/quorate-$version.cdx.json" "$work"/quorate-*/THIRD-PARTY-LICENSES.txt
+dotnet run deploy/sbom.cs -- "$work/sbom" "$out/quorate-$version.cdx.json" "$sdk" "$work"/quorate-*/THIRD-PARTY-LICENSES.txt
 
 (cd "$out" && find . -type f -printf '%P\n' | LC_ALL=C sort | xargs -d '\n' sha256sum) > "$work/sums"
 install -m 644 "$work/sums" "$out/SHA256SUMS"

@@ -1,25 +1,28 @@
 // Adds .NET itself, which is linked into the executables, to the packages that CycloneDX's tool finds, and gives the list
-// the time of the commit. The files of licences, one for each system, name the runtimes with which the executables were built.
-// SOURCE_DATE_EPOCH=SECONDS dotnet run deploy/sbom.cs -- CYCLONEDX.JSON OUTPUT LICENSES.TXT...
+// the time of the commit and the version of the SDK. The files of licences, one for each system, name the runtimes with which
+// the executables were built.
+// SOURCE_DATE_EPOCH=SECONDS dotnet run deploy/sbom.cs -- CYCLONEDX.JSON OUTPUT SDK LICENSES.TXT...
 using System.Globalization;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 
 string? time = Environment.GetEnvironmentVariable("SOURCE_DATE_EPOCH");
-if (args.Length < 3 || !long.TryParse(time, CultureInfo.InvariantCulture, out long seconds))
+if (args.Length < 4 || !long.TryParse(time, CultureInfo.InvariantCulture, out long seconds))
 {
     Console.Error.WriteLine(
-        "usage: SOURCE_DATE_EPOCH=SECONDS dotnet run deploy/sbom.cs -- CYCLONEDX.JSON OUTPUT LICENSES.TXT...");
+        "usage: SOURCE_DATE_EPOCH=SECONDS dotnet run deploy/sbom.cs -- CYCLONEDX.JSON OUTPUT SDK LICENSES.TXT...");
     return 2;
 }
 
 JsonNode list = JsonNode.Parse(File.ReadAllBytes(args[0]))!, metadata = list["metadata"]!;
 metadata["timestamp"] = DateTimeOffset.FromUnixTimeSeconds(seconds)
     .ToString("yyyy-MM-dd'T'HH:mm:ss'Z'", CultureInfo.InvariantCulture);
+JsonNode sdk = new JsonObject { ["type"] = "application", ["name"] = ".NET SDK", ["version"] = args[2] };
+metadata["tools"]!["components"]!.AsArray().Add(sdk);
 string product = (string)metadata["component"]!["bom-ref"]!;
 JsonArray uses = list["dependencies"]!.AsArray().First(each => (string?)each!["ref"] == product)!["dependsOn"]!.AsArray();
 
-foreach (string file in args.Skip(2))
+foreach (string file in args.Skip(3))
 {
     // A line such as "Microsoft.NETCore.App.Runtime.win-x64 10.0.0".
     string[][] runtimes = [.. File.ReadLines(file).Distinct().Select(line => line.Split(' '))

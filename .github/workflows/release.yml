@@ -1,0 +1,88 @@
+name: Release
+
+on:
+  push:
+    tags: ["v[0-9]*"]
+  workflow_dispatch:
+    inputs:
+      tag:
+        description: An existing tag, such as v1.2.0
+        required: true
+
+permissions:
+  contents: read
+
+env:
+  DOTNET_CLI_TELEMETRY_OPTOUT: 1
+  DOTNET_NOLOGO: 1
+  TAG: ${{ inputs.tag || github.ref_name }}
+
+defaults:
+  run:
+    shell: bash
+
+jobs:
+  build:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    # Debian 12 sets the oldest glibc that the executables need. It has no other SDK that the build could prefer.
+    container:
+      image: debian:12
+      options: --init
+    outputs:
+      sdk: ${{ steps.sdk.outputs.dotnet-version }}
+    steps:
+      - run: |
+          apt-get update
+          apt-get install -y --no-install-recommends binutils ca-certificates curl gcc gcc-aarch64-linux-gnu git libc6-dev \
+            libc6-dev-arm64-cross libicu72 openssl procps python3 zip zlib1g-dev
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v5
+        with:
+          # release.sh compares its version with the tags.
+          fetch-depth: 0
+      - id: sdk
+        uses: actions/setup-dotnet@v5
+        with:
+          global-json-file: .ci/sdk/global.json
+      - run: git checkout --detach "refs/tags/$TAG"
+      - run: ./release.sh "${TAG#v}"
+      - name: Test the executables that are published
+        run: |
+          tar -xzf "artifacts/release/quorate-${TAG#v}-linux-x64.tar.gz" -C artifacts
+          .ci/smoke "artifacts/quorate-${TAG#v}-linux-x64"
+      - uses: actions/upload-artifact@v4
+        with:
+          name: release
+          path: artifacts/release
+          if-no-files-found: error
+          retention-days: 7
+
+  # A job of its own, so that no package that the build runs can write to the repository.
+  publish:
+    needs: build
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    permissions:
+      contents: write
+    steps:
+      - uses: actions/download-artifact@v5
+        with:
+          name: release
+      - name: Adapt the files to GitHub, which has no folders in a release and replaces "~" in names
+        run: |
+          sha256sum --quiet --check SHA256SUMS
+          tar --remove-files --owner=0 --group=0 -czf "quorate-${TAG#v}-packages.tar.gz" packages
+          shopt -s nullglob
+          for file in *~*; do mv "$file" "${file/\~/.}"; done
+          sha256sum quorate* > SHA256SUMS
+      - env:
+          GH_REPO: ${{ github.repository }}
+          GH_TOKEN: ${{ github.token }}
+          SDK: ${{ needs.build.outputs.sdk }}
+        run: |
+          changelog=$GITHUB_SERVER_URL/$GH_REPO/blob/${{ github.event.repository.default_branch }}/CHANGELOG.md
+          options=(--verify-tag --title "Quorate ${TAG#v}")
+          [[ $TAG != *-* ]] || options+=(--prerelease)
+          gh release create "$TAG" ./* "${options[@]}" \
+            --notes "Read the [changelog]($changelog) before you upgrade. Built with the .NET SDK $SDK."
