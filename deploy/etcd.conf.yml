@@ -130,7 +130,7 @@ data-dir: /var/lib/etcd/data
 #max-request-bytes: 1572864
 #max-concurrent-streams: 4294967295
 # How often clients may ping, how often the member pings them, and how long it waits for a response.
-# grpc-keepalive-min-time: 5000000000   # read, and without effect here
+#grpc-keepalive-min-time: 5000000000
 #grpc-keepalive-interval: 7200000000000
 #grpc-keepalive-timeout: 20000000000
 

@@ -81,6 +81,10 @@ internal sealed class Calls : CallObserver
 
     public override int MaxReceiveBytes => 2 << 20;
 
+    public override bool IsLongLived => AreLongLived;
+
+    public bool AreLongLived { get; set; }
+
     /// <summary>The number of calls that have started and not ended.</summary>
     public int Running { get; private set; }
 

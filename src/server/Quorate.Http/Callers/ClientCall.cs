@@ -158,16 +158,6 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
         }
     }
 
-    /// <summary>
-    /// Returns the status to report for a failure. Clients assume that a call which fails with RESOURCE_EXHAUSTED had no effect,
-    /// and may repeat it. So once a write was applied, a shortage of memory is reported as UNAVAILABLE instead, whichever layer
-    /// has run into it.
-    /// </summary>
-    public Status OutcomeOf(Status failure) =>
-        HasWritten && failure.Detail is MemoryBudget.ShortageText or MemoryBudget.LostResponseText
-            ? new Status(StatusCode.Unavailable, MemoryBudget.LostResponseText)
-            : failure;
-
     public void NoteProposal(object proposal) => (Proposal, Result, _proposed, _committed, _applied) = (proposal, null, 0, 0, 0);
 
     public void NoteApplied(object result) => (Result, HasWritten) = (result, true);

@@ -70,6 +70,20 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
             () => limit.Most);
     }
 
+    /// <summary>Binds the ports of a server that has stopped, for its successor. It binds all of them or none.</summary>
+    public void BindAgain(IEnumerable<EtcdUrl> urls)
+    {
+        try
+        {
+            sockets.Bind(urls);
+        }
+        catch (IOException)
+        {
+            sockets.Dispose();
+            throw;
+        }
+    }
+
     /// <summary>Creates a server like <see cref="Build"/>, and starts it.</summary>
     public async Task<WebApplication> StartAsync(IReadOnlyList<EtcdUrl> urls, ListenerKind kind, TlsAcceptor gate,
         Action<WebApplication> map, Action<IServiceCollection>? addServices = null, Action<ListenOptions>? takeHttp2 = null)

@@ -62,6 +62,9 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCallMemory ch
     /// </summary>
     public bool IsResumable { get; set; }
 
+    /// <summary>Whether the error that ends the response is to follow a GOAWAY; see <see cref="DelayedRefusals"/>.</summary>
+    public bool SendsClientAway { get; set; }
+
     /// <summary>Data that the gRPC method keeps for this call, such as the queue of requests of a streaming call.</summary>
     public object? State { get; set; }
 

@@ -29,12 +29,6 @@ internal sealed class HeaderBlockReader(Http2Server server, Account account)
     /// <summary>Whether the current block is the end of its request.</summary>
     public bool EndsStream { get; private set; }
 
-    /// <summary>
-    /// Whether the priority fields of the latest HEADERS frame name the frame's own stream as its dependency, which is a protocol
-    /// error.
-    /// </summary>
-    public bool DependsOnItself { get; private set; }
-
     /// <summary>Adds a HEADERS or CONTINUATION frame. Returns true, and the block, if the frame completes the block.</summary>
     /// <exception cref="Http2Exception">The frame is malformed, or the block is too large.</exception>
     public bool TryComplete(in Http2Frame frame, out ReadOnlySpan<byte> block)
@@ -111,11 +105,9 @@ internal sealed class HeaderBlockReader(Http2Server server, Account account)
     private ReadOnlySpan<byte> Begin(in Http2Frame frame)
     {
         ReadOnlySpan<byte> piece = frame.WithoutPadding();
-        DependsOnItself = false;
         if (frame.Has(FrameFlags.Priority))
         {
             Http2Frame.RequireLength(piece.Length >= Http2Frame.PriorityLength);
-            DependsOnItself = Http2Frame.ReadUInt31(piece) == frame.StreamId;
             piece = piece[Http2Frame.PriorityLength..];
         }
 

@@ -21,14 +21,16 @@ internal sealed record HeaderField(string Name, string Value)
     /// <summary>The size that counts towards the limits of tables and lists, in bytes (RFC 7541 §4.1).</summary>
     public int Size => Name.Length + Value.Length + Overhead;
 
-    public bool HasValidValue { get; } =
-        !Value.AsSpan().ContainsAny('\0', '\r', '\n') && Value is not ([' ' or '\t', ..] or [.., ' ' or '\t']);
+    /// <summary>RFC 9113 §8.2.1 also forbids spaces at either end, but gRPC clients send them, and etcd accepts them.</summary>
+    public bool HasValidValue { get; } = !Value.AsSpan().ContainsAny('\0', '\r', '\n');
 
-    /// <summary>Whether it is allowed in both headers and trailers (RFC 9113 §8.2). A pseudo-header is not.</summary>
-    public bool IsRegular => HasRegularName && HasValidValue && (Name != "te" || Value == "trailers");
+    /// <summary>
+    /// Whether it is accepted in both headers and trailers. A pseudo-header is not. Of the fields that concern an HTTP/1.1
+    /// connection, etcd refuses only "connection". The others are harmless, because no request is forwarded with them.
+    /// </summary>
+    public bool IsRegular => HasRegularName && HasValidValue;
 
-    private bool HasRegularName { get; } =
-        Name.Length > 0 && !Name.AsSpan().ContainsAny(s_invalidInNames) && !IsOfConnection(Name);
+    private bool HasRegularName { get; } = Name is not ("" or "connection") && !Name.AsSpan().ContainsAny(s_invalidInNames);
 
     /// <summary>Whether a field concerns an HTTP/1.1 connection, so that it is not allowed in HTTP/2.</summary>
     public static bool IsOfConnection(string name) => s_ofConnections.Contains(name, StringComparer.OrdinalIgnoreCase);

@@ -40,7 +40,7 @@ internal sealed class Http2Connection
         Server = server;
         Accounts = server.AccountFinder.Connect(context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, CountWaiting,
             context.RemoteEndPoint, context.Features.Get<ConnectionHeapBytes>());
-        _keepAlive = new KeepAliveTimer(server.Limits);
+        _keepAlive = new KeepAliveTimer(server.Limits, hasTls: context.Features.Get<ITlsConnectionFeature>() is not null);
         long share = server.NextShare;
         _reader = new FrameReader(channel, _keepAlive, share);
         _streams = new StreamTable(server, _writer, context.Features.Get<ConnectionLimit>(), Accounts.Caller.Footprint);
@@ -63,6 +63,9 @@ internal sealed class Http2Connection
     public RequestReceiver Requests { get; }
 
     public ResponseWriter Responses { get; }
+
+    /// <summary>Is created on first use. The connection's lock guards it.</summary>
+    public DelayedRefusals Refusals => field ??= new(_gate, _writer, _streams, _sender, () => GoAway(Http2Error.None, ""));
 
     /// <summary>
     /// Handles requests until either side closes the connection. It does not pause reading while calls are busy, because the next
@@ -288,20 +291,17 @@ internal sealed class Http2Connection
         _sender.Send();
     }
 
-    /// <summary>Applies a setting of the client (RFC 9113 §6.5.2). Unknown settings are ignored.</summary>
+    /// <summary>Applies a setting of the client (RFC 9113 §6.5.2). Those that the server never uses are ignored.</summary>
     private void Apply(Http2Setting key, uint value, ref uint window)
     {
-        const int LargestFrame = (1 << 24) - 1;
         switch (key)
         {
             case Http2Setting.HeaderTableSize:
                 _writer.LimitHeaderTable(value);
                 break;
-            case Http2Setting.EnablePush when value > 1:
-            case Http2Setting.MaxFrameSize when value is < Http2Frame.MaxPayload or > LargestFrame:
-                throw new Http2Exception(Http2Error.Protocol, "a setting is out of range");
+            case Http2Setting.InitialWindowSize when value > int.MaxValue:
+                throw new Http2Exception(Http2Error.FlowControl, "the window is too large");
             case Http2Setting.InitialWindowSize:
-                ResponseScheduler.RequireValidWindow(value);
                 window = value;
                 break;
         }
@@ -309,11 +309,6 @@ internal sealed class Http2Connection
 
     private void ReceiveWindowUpdate(uint id, uint count)
     {
-        if (id > 0 && Requests.IsIdle(id))
-        {
-            throw new Http2Exception(Http2Error.Protocol, "a window of no stream");
-        }
-
         Http2Stream? invalid = null;
         lock (_gate)
         {
@@ -331,7 +326,7 @@ internal sealed class Http2Connection
 
         if (invalid is not null)
         {
-            Responses.Reject(invalid, count == 0 ? Http2Error.Protocol : Http2Error.FlowControl);
+            Responses.Reject(invalid, Http2Error.Protocol);
         }
 
         _sender.Send();

@@ -14,6 +14,9 @@ internal sealed record Http2Limits
     /// </summary>
     public TimeSpan KeepAliveMinTime { get; init; }
 
+    /// <summary>Whether clients with TLS are exempt from <see cref="KeepAliveMinTime"/>, and only must not flood.</summary>
+    public bool AllowsPingsWithTls { get; init; }
+
     /// <summary>The time without data from a client after which the server sends a ping.</summary>
     public TimeSpan KeepAliveInterval { get; init; } = TimeSpan.MaxValue;
 

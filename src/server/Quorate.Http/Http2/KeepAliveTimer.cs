@@ -1,8 +1,11 @@
 namespace Quorate.Http.Http2;
 
 /// <summary>Decides when to ping a silent client, and when a client pings too often (spec 03 §9).</summary>
-internal sealed class KeepAliveTimer(Http2Limits limits)
+internal sealed class KeepAliveTimer(Http2Limits limits, bool hasTls)
 {
+    /// <summary>More pings than this within a second, and without a response in between, are a flood.</summary>
+    public const int MaxPingsPerSecond = 200;
+
     private static readonly TimeSpan s_minIntervalWithoutCalls = TimeSpan.FromHours(2);
 
     // When the client last sent anything. The thread that reads the connection writes this time without a lock, and Check reads
@@ -12,8 +15,8 @@ internal sealed class KeepAliveTimer(Http2Limits limits)
     // When the last keepalive ping was sent; 0 before the first. Only Check uses this field, on the timer thread.
     private long _pingSentAt;
 
-    // When the client last sent a ping, and how many of its pings came too early. Only the thread that reads the connection uses
-    // these two fields.
+    // The ping from which the client's interval is measured, and how many pings came too early. Only the thread that reads the
+    // connection uses these two fields.
     private long? _lastClientPingAt;
     private int _earlyPings;
 
@@ -61,21 +64,35 @@ internal sealed class KeepAliveTimer(Http2Limits limits)
     /// Whether a part of a response was written since the last ping. Clients ping to measure the speed of responses, so such
     /// pings do not count as too frequent.
     /// </param>
-    /// <exception cref="Http2Exception">This is the third ping that came too early.</exception>
+    /// <exception cref="Http2Exception">Too many pings came too early.</exception>
     public void CountClientPing(bool hasOpenStreams, bool hasResponded)
     {
-        const int Forgiven = 2;
         long now = Environment.TickCount64;
-        TimeSpan least = hasOpenStreams ? limits.KeepAliveMinTime : s_minIntervalWithoutCalls;
         if (hasResponded)
         {
-            _earlyPings = 0;
+            (_lastClientPingAt, _earlyPings) = (now, 0);
         }
-        else if (_lastClientPingAt is { } last && now - last < least.TotalMilliseconds && ++_earlyPings > Forgiven)
+        else if (hasTls && limits.AllowsPingsWithTls ? IsFlood(now) : IsThirdEarlyPing(now, hasOpenStreams))
         {
             throw new Http2Exception(Http2Error.EnhanceYourCalm, "too_many_pings");
         }
+    }
 
+    private bool IsFlood(long now)
+    {
+        if (now - _lastClientPingAt is null or >= 1000)
+        {
+            (_lastClientPingAt, _earlyPings) = (now, 0);
+        }
+
+        return ++_earlyPings > MaxPingsPerSecond;
+    }
+
+    private bool IsThirdEarlyPing(long now, bool hasOpenStreams)
+    {
+        TimeSpan least = hasOpenStreams ? limits.KeepAliveMinTime : s_minIntervalWithoutCalls;
+        bool isEarly = now - _lastClientPingAt < least.TotalMilliseconds;
         _lastClientPingAt = now;
+        return isEarly && ++_earlyPings >= 3;
     }
 }

@@ -82,14 +82,9 @@ internal sealed class ReceiveWindows(OutgoingFrameBuffer writer, StreamTable str
 
     /// <summary>Counts received bytes. Returns true if that has written a WINDOW_UPDATE for the connection.</summary>
     /// <param name="stream">Null for data that belongs to no open stream.</param>
-    /// <exception cref="Http2Exception">The client has exceeded the window of the stream.</exception>
     public bool Spend(Http2Stream? stream, int count)
     {
-        if (stream is not null && (stream.ReceiveWindow -= count) < 0)
-        {
-            throw new Http2Exception(Http2Error.FlowControl, "the flow control window was exceeded");
-        }
-
+        stream?.ReceiveWindow -= count;
         _unacknowledged += count;
         if (_unacknowledged < ConnectionWindow / 2)
         {

@@ -21,6 +21,9 @@ internal sealed class RequestHead
     {
         _fields = [.. fields];
         IsTooLarge = isTooLarge;
+
+        // etcd asks a gRPC call for neither a scheme nor a correct content-length. Its messages state their own lengths.
+        bool isGrpc = Find("content-type")?.StartsWith("application/grpc", StringComparison.Ordinal) == true;
         bool isRegular = false;
         string? method = null, path = null, scheme = null, authority = null;
         foreach (HeaderField field in _fields)
@@ -29,7 +32,7 @@ internal sealed class RequestHead
             if (!field.Name.StartsWith(':'))
             {
                 isRegular = true;
-                IsValid &= field.IsRegular && ReadBodyHeaders(field);
+                IsValid &= field.IsRegular && ((isGrpc && field.Name == "content-length") || ReadBodyHeaders(field));
                 continue;
             }
 
@@ -51,7 +54,7 @@ internal sealed class RequestHead
         Authority = schemeEnd < 0 ? authority : authority[(schemeEnd + 3)..];
         bool hasTarget = Method == "CONNECT"
             ? path is null && scheme is null && Authority.Length > 0
-            : Scheme.Length > 0 && Path.Length > 0;
+            : (Scheme.Length > 0 || isGrpc) && Path.Length > 0;
         IsValid &= Method.Length > 0 && hasTarget;
         foreach (string name in AccountFinder.TokenHeaders)
         {
@@ -69,6 +72,9 @@ internal sealed class RequestHead
 
     /// <summary>Whether the request opens a gRPC stream, or a gRPC call that may wait for long.</summary>
     public bool IsLasting => GrpcMethod is { IsStream: true } or { IsLongLived: true };
+
+    /// <summary>Whether the request opens a gRPC stream that its client keeps open, as for watches or renewals.</summary>
+    public bool IsEndlessStream => GrpcMethod is { IsStream: true, IsLongLived: true };
 
     /// <summary>Whether the request is a short call. A plain POST of unknown length may be a stream of JSON messages.</summary>
     public bool IsShort => GrpcMethod is null ? Method != "POST" || ContentLength is not null : !IsLasting;

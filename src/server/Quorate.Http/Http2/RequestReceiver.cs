@@ -7,6 +7,10 @@ namespace Quorate.Http.Http2;
 /// violations of the protocol (RFC 9113 §5.1, §8.1). The reading thread calls it, except for <see cref="Refill"/>. It takes the
 /// connection's lock for shared state, and never holds it while the method of a call runs.
 /// </summary>
+/// <remarks>
+/// Frames for a stream that is not open are ignored, as in etcd. Most were sent before the client knew of its end. The others are
+/// slips, such as grpc-java's DATA after its own RST_STREAM, which must not cost the connection's other calls.
+/// </remarks>
 internal sealed class RequestReceiver(
     Http2Connection connection,
     Lock gate,
@@ -35,12 +39,6 @@ internal sealed class RequestReceiver(
 
     /// <inheritdoc cref="HeaderBlockReader.Bytes"/>
     public int HeaderBytes => _headers.Bytes;
-
-    /// <summary>
-    /// Whether a stream is idle: its id is above all that the client has used, or is even and so reserved for the server (RFC
-    /// 9113 §5.1).
-    /// </summary>
-    public bool IsIdle(uint id) => id > LastStreamId || id % 2 == 0;
 
     /// <inheritdoc cref="HeaderBlockReader.Drop"/>
     public void DropHeaders() => _headers.Drop();
@@ -75,13 +73,12 @@ internal sealed class RequestReceiver(
 
         if (Spend(frame.StreamId, length) is not { } stream)
         {
-            CheckLate(frame.StreamId, isLast);
             return;
         }
 
-        if (stream.HasEnded)
+        if (stream.HasEnded || stream.ReceiveWindow < 0)
         {
-            connection.Responses.Reject(stream, Http2Error.StreamClosed);
+            connection.Responses.Reject(stream, stream.HasEnded ? Http2Error.StreamClosed : Http2Error.FlowControl);
             return;
         }
 
@@ -93,7 +90,7 @@ internal sealed class RequestReceiver(
     public void ReceiveReset(in Http2Frame frame)
     {
         Http2Frame.RequireLength(frame.Payload.Length == 4);
-        if (IsIdle(frame.StreamId))
+        if (frame.StreamId == 0)
         {
             throw new Http2Exception(Http2Error.Protocol, "a reset of no stream");
         }
@@ -115,20 +112,10 @@ internal sealed class RequestReceiver(
             throw new Http2Exception(Http2Error.Protocol, "a priority of no stream");
         }
 
-        bool hasRightLength = frame.Payload.Length == Http2Frame.PriorityLength;
-        if (hasRightLength && Http2Frame.ReadUInt31(frame.Payload) != frame.StreamId)
+        if (frame.Payload.Length != Http2Frame.PriorityLength && Find(frame.StreamId) is { } stream)
         {
-            return;
+            connection.Responses.Reject(stream, Http2Error.FrameSize);
         }
-
-        Http2Error error = hasRightLength ? Http2Error.Protocol : Http2Error.FrameSize;
-        if (Find(frame.StreamId) is not { } stream)
-        {
-            // There is no stream to reset, so the error ends the connection.
-            throw new Http2Exception(error, "the priority is wrong");
-        }
-
-        connection.Responses.Reject(stream, error);
     }
 
     /// <summary>Reopens the window of a stream by the number of bytes that were read. Any thread may call this.</summary>
@@ -153,9 +140,8 @@ internal sealed class RequestReceiver(
     private void ReceiveHead(uint id, ReadOnlySpan<byte> block)
     {
         RequestHead head = _headers.DecodeHead(block);
-        streams.Closed.Skip(LastStreamId, id);
         LastStreamId = id;
-        if (!head.IsValid || _headers.DependsOnItself)
+        if (!head.IsValid)
         {
             Refuse(id, Http2Error.Protocol);
         }
@@ -231,7 +217,11 @@ internal sealed class RequestReceiver(
         bool isValid = _headers.DecodeTrailers(block);
         if (Find(id) is not { } stream)
         {
-            CheckLate(id, _headers.EndsStream);
+            // Late trailers are harmless. But a new request under a spent id would wait forever if it were ignored.
+            if (!isValid)
+            {
+                throw new Http2Exception(Http2Error.Protocol, "the stream is not open");
+            }
         }
         else if (stream.HasEnded)
         {
@@ -262,31 +252,6 @@ internal sealed class RequestReceiver(
         else
         {
             stream.Receive(stream.Head.GrpcMethod!, piece, isLast);
-        }
-    }
-
-    /// <summary>
-    /// Handles a frame for a stream that is not open. The frame is ignored if the client may have sent it before it knew that the
-    /// stream was closed. Any other such frame violates the protocol, and this method throws (RFC 9113 §5.1).
-    /// </summary>
-    private void CheckLate(uint id, bool endsStream)
-    {
-        lock (gate)
-        {
-            if (IsIdle(id) || streams.Closed.WasSkipped(id))
-            {
-                throw new Http2Exception(Http2Error.Protocol, "the stream is not open");
-            }
-
-            if (!streams.Closed.MayContinue(id))
-            {
-                throw new Http2Exception(Http2Error.StreamClosed, "the stream has ended");
-            }
-
-            if (endsStream)
-            {
-                streams.Closed.End(id);
-            }
         }
     }
 
@@ -339,10 +304,6 @@ internal sealed class RequestReceiver(
         lock (gate)
         {
             writer.WriteReset(id, error);
-            if (!_headers.EndsStream)
-            {
-                streams.Closed.Add(id);
-            }
         }
 
         sender.Send();

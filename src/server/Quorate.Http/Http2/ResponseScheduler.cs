@@ -53,29 +53,21 @@ internal sealed class ResponseScheduler(OutgoingFrameBuffer writer, StreamTable 
     }
 
     /// <summary>Applies a WINDOW_UPDATE of the connection.</summary>
-    /// <exception cref="Http2Exception">The increment is 0, or the window becomes too large.</exception>
-    public void GrowConnectionWindow(uint count)
-    {
-        _window += count;
-        if (count == 0 || _window > int.MaxValue)
-        {
-            throw new Http2Exception(count == 0 ? Http2Error.Protocol : Http2Error.FlowControl, "the window is wrong");
-        }
-    }
+    /// <exception cref="Http2Exception">The increment is 0.</exception>
+    public void GrowConnectionWindow(uint count) =>
+        _window = count > 0 ? Grow(_window, count) : throw new Http2Exception(Http2Error.Protocol, "the window is wrong");
 
-    /// <summary>Applies a WINDOW_UPDATE of a stream. Returns false if the increment is 0 or makes the window too large.</summary>
+    /// <summary>Applies a WINDOW_UPDATE of a stream. Returns false if the increment is 0.</summary>
     public bool GrowStreamWindow(Http2Stream stream, uint count)
     {
-        stream.SendWindow += count;
+        stream.SendWindow = Grow(stream.SendWindow, count);
         Enqueue(stream);
-        return count > 0 && stream.SendWindow <= int.MaxValue;
+        return count > 0;
     }
 
     /// <summary>Changes the initial window, and the windows of all open streams by the same amount.</summary>
-    /// <exception cref="Http2Exception">A window becomes too large.</exception>
     public void SetInitialWindow(uint size)
     {
-        RequireValidWindow(size);
         if (size == InitialWindow)
         {
             return;
@@ -83,8 +75,7 @@ internal sealed class ResponseScheduler(OutgoingFrameBuffer writer, StreamTable 
 
         foreach (Http2Stream stream in streams.Open)
         {
-            stream.SendWindow += (long)size - InitialWindow;
-            RequireValidWindow(stream.SendWindow);
+            stream.SendWindow = Grow(stream.SendWindow, (long)size - InitialWindow);
             Enqueue(stream);
         }
 
@@ -142,7 +133,7 @@ internal sealed class ResponseScheduler(OutgoingFrameBuffer writer, StreamTable 
                 stream.Pending = null;
                 if (pending.HasBegun)
                 {
-                    streams.Reset(stream, Http2Error.Internal);
+                    streams.Reset(stream, CallEnding.ResetOf(stream.Head));
                 }
 
                 pending.Done?.TrySetException(error);
@@ -166,14 +157,8 @@ internal sealed class ResponseScheduler(OutgoingFrameBuffer writer, StreamTable 
         }
     }
 
-    /// <exception cref="Http2Exception">The size is too large for a window.</exception>
-    public static void RequireValidWindow(long size)
-    {
-        if (size > int.MaxValue)
-        {
-            throw new Http2Exception(Http2Error.FlowControl, "the window is too large");
-        }
-    }
+    /// <summary>A client that grants more than the largest window gets the largest, and no error, as from etcd.</summary>
+    private static long Grow(long window, long change) => Math.Min(window + change, int.MaxValue);
 
     private void Copy(Http2Stream stream, PendingBody pending, int length)
     {

@@ -148,9 +148,9 @@ internal sealed class ResponseWriter(
         {
             if (stream.IsClosed || (isLast && stream.IsTorn))
             {
-                Break(stream, Http2Error.Cancel);
+                Break(stream, CallEnding.ResetOf(stream.Head));
             }
-            else
+            else if (!stream.SendsClientAway || !stream.Connection.Refusals.TryAdd(stream, status, fields))
             {
                 WriteFields(stream, status, fields, isLast);
             }
@@ -194,9 +194,7 @@ internal sealed class ResponseWriter(
             }
         }
 
-        // Use INTERNAL_ERROR, after which clients resume a watch and treat the outcome of a write as unknown. They would take
-        // REFUSED_STREAM or ENHANCE_YOUR_CALM to mean that the request had no effect, which may be false.
-        Reject(stream, Http2Error.Internal);
+        Reject(stream, CallEnding.ResetOf(stream.Head));
     }
 
     /// <inheritdoc cref="FrameSender.WaitUntilSentAsync"/>

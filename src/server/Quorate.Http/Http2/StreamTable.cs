@@ -16,13 +16,11 @@ internal sealed class StreamTable(Http2Server server, OutgoingFrameBuffer writer
     private readonly Dictionary<uint, Http2Stream> _open = [];
 
     /// <summary>
-    /// The approximate memory of the tables without the streams, in bytes. It never falls, and may be read without the lock.
+    /// The approximate memory of the table without the streams, in bytes. It never falls, and may be read without the lock.
     /// </summary>
-    public long Bytes => ((long)EntryBytes * _open.Capacity) + Closed.Bytes;
+    public long Bytes => (long)EntryBytes * _open.Capacity;
 
     public Dictionary<uint, Http2Stream>.ValueCollection Open => _open.Values;
-
-    public ClosedStreams Closed { get; } = new();
 
     /// <summary>Whether the connection is ending, so that it accepts no more streams.</summary>
     public bool IsClosing { get; set; }
@@ -56,12 +54,14 @@ internal sealed class StreamTable(Http2Server server, OutgoingFrameBuffer writer
         Close(stream, isReset: true);
     }
 
+    /// <summary>Closes a stream whose last frames the caller will write.</summary>
+    public void Forget(Http2Stream stream) => Close(stream, isReset: true);
+
     /// <summary>Closes a stream that the client has reset. Returns the stream; null if it was not open.</summary>
     public Http2Stream? Cancel(uint id)
     {
         if (!_open.TryGetValue(id, out Http2Stream? stream))
         {
-            Closed.End(id);
             return null;
         }
 
@@ -107,13 +107,9 @@ internal sealed class StreamTable(Http2Server server, OutgoingFrameBuffer writer
             stream.ReleaseAll();
         }
 
-        if (!stream.HasEnded)
+        if (!stream.HasEnded && !isReset)
         {
-            Closed.Add(stream.Id);
-            if (!isReset)
-            {
-                writer.WriteReset(stream.Id, Http2Error.None);
-            }
+            writer.WriteReset(stream.Id, Http2Error.None);
         }
     }
 }

@@ -108,7 +108,7 @@ internal sealed class GrpcCall : ClientCall
     /// <param name="trailers">Further fields for an error.</param>
     public void End(Status status, Metadata? trailers = null)
     {
-        status = OutcomeOf(status);
+        (status, Stream.SendsClientAway) = CallEnding.Of(status, Stream.Head.IsEndlessStream, HasWritten);
         if (status.StatusCode != StatusCode.OK)
         {
             KeyValuePair<string, string>[] fields =
@@ -190,7 +190,8 @@ internal sealed class GrpcCall : ClientCall
                 _headers = [];
                 foreach (HeaderField entry in Stream.Head.Fields)
                 {
-                    if (entry.Name[0] == ':')
+                    // Metadata throws for a name with other characters, which HTTP and etcd allow.
+                    if (!entry.Name.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '_' or '.'))
                     {
                         continue;
                     }

@@ -54,6 +54,12 @@ public sealed class WatchStream : IDisposable
     /// </summary>
     internal bool NeedsEveryDeletion { get; set; }
 
+    /// <summary>
+    /// Decides whether a watch that finds no memory fails the whole stream with <see cref="MemoryBudget.ShortageText"/>, instead
+    /// of being refused; null for never.
+    /// </summary>
+    internal Predicate<WatchCreateRequest>? FailsOnShortage { get; set; }
+
     /// <summary>Whether another response is ready, so that the caller can send it together with the last one.</summary>
     public bool HasMore
     {
@@ -143,7 +149,15 @@ public sealed class WatchStream : IDisposable
             };
             if (!_feed.TryAdd(watcher))
             {
-                Refuse(ShortageReason);
+                if (FailsOnShortage?.Invoke(request) == true)
+                {
+                    Fail(new EtcdException(Grpc.Core.StatusCode.ResourceExhausted, MemoryBudget.ShortageText));
+                }
+                else
+                {
+                    Refuse(ShortageReason);
+                }
+
                 return null;
             }
 

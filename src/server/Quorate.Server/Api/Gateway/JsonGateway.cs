@@ -7,6 +7,7 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.WebUtilities;
 using Quorate.Fairness;
+using Quorate.Http.Http2;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
 using Quorate.Server.Api.Calls;
@@ -126,7 +127,8 @@ internal sealed class JsonGateway
         }
         catch (RpcException error)
         {
-            return call.OutcomeOf(error.Status);
+            // JSON clients retry after HTTP 429, so their streams need no other code.
+            return CallEnding.Of(error.Status, isStream: false, call.HasWritten).Status;
         }
         catch (OperationCanceledException)
         {

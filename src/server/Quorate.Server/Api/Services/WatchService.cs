@@ -4,6 +4,8 @@ using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
+using Quorate.Http.Http2;
+using Quorate.Http.Rpc;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Server.Api.Calls;
@@ -38,6 +40,8 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         using WatchStream stream = services.Member.Watches.Open(services.AccountOf(context));
         (context as ClientCall)?.Progressed += stream.Queue.Touch;
         stream.Footprint = (context as ClientCall)?.Caller.Footprint;
+        stream.FailsOnShortage = request => context is GrpcCall call && services.Member.Cluster.Voters.Length > 1
+            && CallEnding.MovesWatchStream(stream.Count, request.StartRevision, call.MetadataOf("user-agent"));
         _permissions.Add(stream, services.CertifiedNameOf(context));
         services.Calls.Load.Track(stream, () => ServiceContext.OriginOf(context));
 

@@ -92,7 +92,7 @@ internal sealed class MemberFlags(FlagReader flags)
 
     public Flag<TimeSpan> GrpcKeepAliveMinTime { get; } = flags.Duration("grpc-keepalive-min-time", "5s",
         "Minimum time between a client's keepalive pings. Clients that keep pinging more often, or without an open call, are "
-        + "disconnected.");
+        + "disconnected. With TLS and without --listen-client-http-urls, it applies only if it is set.");
 
     public Flag<TimeSpan> GrpcKeepAliveInterval { get; } = flags.Duration("grpc-keepalive-interval", "2h",
         "Time after which the server pings an idle client connection to check that it is alive. The minimum is 1s; 0 disables "

@@ -111,7 +111,12 @@ internal static class ComponentOptionsFactory
             options.Member.MaxConcurrentStreams.Value,
             options.Member.GrpcKeepAliveMinTime.Value,
             options.Member.GrpcKeepAliveInterval.Value,
-            options.Member.GrpcKeepAliveTimeout.Value),
+            options.Member.GrpcKeepAliveTimeout.Value) with
+        {
+            // etcd limits no pings on a TLS port that also serves HTTP (spec 03 §9). Here an operator can still ask for it.
+            AllowsPingsWithTls = options.Member is
+            { ListenClientHttpUrls.Value.Count: 0, GrpcKeepAliveMinTime: { IsSet: false } or { Value.Ticks: <= 0 } },
+        },
         StopOnDefrag = options.Gates.StopGrpcServiceOnDefrag,
     };
 

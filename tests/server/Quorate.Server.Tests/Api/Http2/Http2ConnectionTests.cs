@@ -178,7 +178,6 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
 
     [Theory]
     [InlineData((int)FrameType.Data, 0u, 1)] // DATA on stream 0
-    [InlineData((int)FrameType.Data, 5u, 1)] // DATA on a stream that was never opened
     [InlineData((int)FrameType.Headers, 2u, 1)] // an even stream id, which only servers may use
     [InlineData((int)FrameType.Ping, 0u, 6)] // a PING with the wrong length
     [InlineData((int)FrameType.Continuation, 1u, 1)] // CONTINUATION without HEADERS

@@ -1,0 +1,48 @@
+using Grpc.Core;
+using Quorate.Fairness;
+
+namespace Quorate.Http.Http2;
+
+/// <summary>Decides what a client sees when the server ends its call for a reason of its own.</summary>
+/// <remarks>
+/// Clients decide by the code alone. Go's and Java's resume a stream after UNAVAILABLE or INTERNAL, and give up all its watches
+/// after any other code. So a passing condition of this server must never end a stream with another one. No stream writes, so it
+/// is always safe to repeat. A unary call may have written, and must then never look as if it had been refused.
+/// </remarks>
+internal static class CallEnding
+{
+    /// <summary>
+    /// Ends a stream that began while authentication was off, when even a client with the right password could get no token. It
+    /// gets one for its next stream. A client without a password is refused there.
+    /// </summary>
+    public static EtcdException LogInAndResume => new(StatusCode.Unavailable, "etcdserver: authentication has been enabled");
+
+    /// <summary>Returns the code with which to reset a response that has broken off, where no status can follow.</summary>
+    /// <remarks>
+    /// REFUSED_STREAM is the only one that gRPC reports as UNAVAILABLE, but it lets libraries repeat the call. INTERNAL_ERROR
+    /// leaves the outcome open. CANCEL would say that the client itself has given up.
+    /// </remarks>
+    public static Http2Error ResetOf(RequestHead head) => head.IsEndlessStream ? Http2Error.RefusedStream : Http2Error.Internal;
+
+    /// <summary>Returns the status for a call that has failed, and whether its client should leave the connection.</summary>
+    /// <remarks>
+    /// A stream that finds no memory here may find it at another member. A unary call keeps RESOURCE_EXHAUSTED, which tells its
+    /// client that it had no effect, unless it had one.
+    /// </remarks>
+    public static (Status Status, bool SendsAway) Of(Status failure, bool isStream, bool hasWritten) => failure switch
+    {
+        { Detail: MemoryBudget.ShortageText or MemoryBudget.LostResponseText } when hasWritten =>
+            (new Status(StatusCode.Unavailable, MemoryBudget.LostResponseText), false),
+        { Detail: MemoryBudget.ShortageText, StatusCode: StatusCode.ResourceExhausted } when isStream =>
+            (new Status(StatusCode.Unavailable, failure.Detail), true),
+        _ => (failure, false),
+    };
+
+    /// <summary>
+    /// Whether a watch that finds no memory ends its whole stream, so that the client tries another member, instead of being
+    /// cancelled, which is final. That must cost no running watch: either there is none, or Go's client is resuming them, as a
+    /// start revision suggests, and will do so again.
+    /// </summary>
+    public static bool MovesWatchStream(int runningWatches, long startRevision, string? userAgent) =>
+        runningWatches == 0 || (startRevision > 0 && userAgent?.Contains("grpc-go/", StringComparison.Ordinal) == true);
+}
