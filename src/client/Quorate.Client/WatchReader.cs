@@ -373,8 +373,8 @@ internal sealed class WatchReader : IDisposable
         return true;
     }
 
-    private bool TryReauthenticate(string error) =>
-        ClusterConnection.IsStale(error) && _tokens++ < MostTokens && Cluster.TryReauthenticate(error, _route?.Token);
+    private bool TryReauthenticate(string error) => ClusterConnection.NeedsLogin(error, _route?.Token)
+        && _tokens++ < MostTokens && Cluster.TryReauthenticate(error, _route?.Token);
 
     /// <summary>
     /// Handles a refusal because a limit or the member's memory is exhausted, and returns whether to try again. The watch tries

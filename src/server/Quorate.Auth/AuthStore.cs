@@ -90,6 +90,15 @@ public sealed partial class AuthStore
     /// <inheritdoc cref="SimpleTokens.Trim"/>
     internal void TrimTokens() => (_tokens as SimpleTokens)?.Trim();
 
+    /// <inheritdoc cref="SimpleTokens.CountStream"/>
+    internal void CountStream(string? token, int change)
+    {
+        if (token is not null && _tokens is SimpleTokens tokens)
+        {
+            tokens.CountStream(token, change);
+        }
+    }
+
     public AuthEnableResponse Enable()
     {
         AuthView view = View;

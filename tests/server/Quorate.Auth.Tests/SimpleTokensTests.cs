@@ -1,9 +1,31 @@
+using Microsoft.Extensions.Time.Testing;
 using Quorate.Auth.Tokens;
 
 namespace Quorate.Auth.Tests;
 
 public sealed class SimpleTokensTests
 {
+    [Fact]
+    public void An_open_stream_keeps_its_token_valid_but_revives_none_that_has_expired_or_was_revoked()
+    {
+        var time = new FakeTimeProvider();
+        var tokens = new SimpleTokens(time, TimeSpan.FromMinutes(5));
+        string LogIn(string user) => tokens.Assign(user, tokens.NewPrefix(), 1, 1);
+        string held = LogIn("a"), late = LogIn("a"), revoked = LogIn("b");
+        tokens.CountStream(held, 1);
+        tokens.CountStream(revoked, 1);
+
+        time.Advance(TimeSpan.FromHours(1));
+        tokens.CountStream(late, 1);
+        tokens.Forget("b");
+        LogIn("a"); // This sweeps the expired tokens.
+
+        Assert.Equal(["a", null, null], new[] { held, late, revoked }.Select(token => tokens.Resolve(token, 1)?.User));
+        tokens.CountStream(held, -1);
+        time.Advance(TimeSpan.FromMinutes(6));
+        Assert.Null(tokens.Resolve(held, 1));
+    }
+
     [Fact]
     public void A_client_that_logs_in_for_each_call_displaces_only_its_own_old_tokens()
     {

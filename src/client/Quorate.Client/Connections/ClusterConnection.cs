@@ -187,7 +187,7 @@ internal class ClusterConnection : IAsyncDisposable
     /// </summary>
     /// <param name="error">The text of an error, or the reason for which a watch was cancelled.</param>
     /// <param name="stale">The token that the member refused. A newer token is kept. Null discards any token.</param>
-    public bool TryReauthenticate(string error, string? stale = null) => IsStale(error)
+    public bool TryReauthenticate(string error, string? stale = null) => NeedsLogin(error, stale ?? Token)
         && (ForgetToken(stale)
 
             // A client that has no user name and sends no token is identified by its certificate, which the member checks for
@@ -214,6 +214,13 @@ internal class ClusterConnection : IAsyncDisposable
     /// <summary>Whether a member has refused a request because the token is missing, expired or outdated.</summary>
     /// <param name="error">The text of an error, or the reason for which a watch was cancelled.</param>
     public static bool IsStale(string error) => ErrorTable.Is(error, ErrorTraits.StaleToken);
+
+    /// <summary>
+    /// Like <see cref="IsStale"/>, for a request with this token. One with an empty token, from before authentication was
+    /// enabled, is judged by its client certificate if it has one, and is then denied.
+    /// </summary>
+    public static bool NeedsLogin(string error, string? token) =>
+        IsStale(error) || (token == "" && ErrorTable.Is(error, ErrorTraits.Denied));
 
     /// <summary>
     /// Throws if the argument is true. The exception names <c>EtcdClient</c> and not this class, because the client is what the

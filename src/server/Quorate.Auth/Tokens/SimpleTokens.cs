@@ -7,12 +7,13 @@ namespace Quorate.Auth.Tokens;
 
 /// <summary>
 /// Tokens that consist of random letters and a log index. Every member stores all of them, and deletes a token that was not used
-/// on that member for its time to live (spec 03 §6.4).
+/// on that member for its time to live (spec 03 §6.4). Unlike in etcd, a token is in use for as long as a stream has it,
+/// because a client cannot change the token of an open stream.
 /// </summary>
 /// <remarks>
 /// Logins are replicated, so a client that logs in for each call could fill the memory of all members at once. At the memory
 /// limit, a new token therefore replaces an old one of the user who has the most tokens. No login is refused, and the client of
-/// the old token logs in again, as after its expiry. The class is thread-safe, and resolving a token takes no lock.
+/// the old token logs in again, as after its expiry. The class is thread-safe, and resolving a fresh token takes no lock.
 /// </remarks>
 /// <param name="maxBytes">Returns the memory that all tokens may take; null for no limit.</param>
 internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? maxBytes = null) : ITokenProvider
@@ -28,6 +29,9 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
 
     private readonly Lock _gate = new();
     private readonly ConcurrentDictionary<string, Entry> _tokens = new();
+
+    /// <summary>The number of open streams with each token. This member may not have applied the token's login yet.</summary>
+    private readonly Dictionary<string, int> _streams = [];
 
     /// <summary>The tokens of each user, in the order in which they are considered for eviction.</summary>
     private readonly Dictionary<string, Queue<Entry>> _byUser = [];
@@ -71,7 +75,7 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
         }
 
         long now = time.GetTimestamp();
-        if (time.GetElapsedTime(entry.LastUse, now) > ttl)
+        if (HasExpired(entry, now))
         {
             _tokens.TryRemove(token, out _);
             return null;
@@ -79,6 +83,19 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
 
         (entry.LastUse, entry.Uses) = (now, Math.Min(entry.Uses + 1, Entry.Reused));
         return (entry.User, currentRevision);
+    }
+
+    /// <summary>Records that a stream with this token has begun (1) or ended (-1).</summary>
+    public void CountStream(string token, int change)
+    {
+        using Lock.Scope changing = _gate.EnterScope();
+
+        // Resolve it first. That deletes a token that has already expired, and restarts the time of any other.
+        Resolve(token, currentRevision: 0);
+        if ((CollectionsMarshal.GetValueRefOrAddDefault(_streams, token, out _) += change) == 0)
+        {
+            _streams.Remove(token);
+        }
     }
 
     public ulong IndexOf(string token)
@@ -144,8 +161,20 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
         if (time.GetElapsedTime(_sweptAt, now) >= ttl / 4)
         {
             _sweptAt = now;
-            RemoveWhere(entry => time.GetElapsedTime(entry.LastUse, now) > ttl);
+            RemoveWhere(entry => HasExpired(entry, now));
         }
+    }
+
+    private bool HasExpired(Entry entry, long now)
+    {
+        if (time.GetElapsedTime(entry.LastUse, now) <= ttl)
+        {
+            return false;
+        }
+
+        // Look at the time again, because the last stream may just have ended.
+        using Lock.Scope reading = _gate.EnterScope();
+        return !_streams.ContainsKey(entry.Token) && time.GetElapsedTime(entry.LastUse, now) > ttl;
     }
 
     private void RemoveWhere(Predicate<Entry> isGone)

@@ -55,12 +55,11 @@ public sealed class WatchRightsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_open_unauthenticated_watch_is_cancelled_as_soon_as_auth_is_turned_on()
+    public async Task Enabling_authentication_ends_a_stream_without_a_token_so_that_its_client_can_log_in_and_resume()
     {
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> anonymous = await WatchAsync([], "a");
         Enable();
-        Assert.Equal((0, true, "rpc error: code = InvalidArgument desc = etcdserver: user name is empty"),
-            await NextAsync(anonymous));
+        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => NextAsync(anonymous))).StatusCode);
     }
 
     [Theory]

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Auth;
+using Quorate.Http.Http2;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
 using Quorate.Server.Replication;
@@ -87,6 +88,9 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
     private async Task<Task> OutcomeAsync(Func<Task> handler, ServerCallContext call)
     {
         using LongLivedCallCanceller? longLived = LongLivedCallCanceller.Begin(_method, services, call);
+        string? token = CallMetadata.TokenOf(call);
+        _member.Auth.CountStream(token, 1);
+        bool predatesAuth = token is null && !_member.Auth.IsEnabled;
         Exception? error;
         try
         {
@@ -98,6 +102,12 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
         catch (Exception refusal)
         {
             error = refusal;
+        }
+
+        _member.Auth.CountStream(token, -1);
+        if (predatesAuth && error is EtcdException { Kind: EtcdErrorKind.UserNameEmpty or EtcdErrorKind.PermissionDenied })
+        {
+            error = CallEnding.LogInAndResume;
         }
 
         error = longLived?.Explain(error) ?? error;

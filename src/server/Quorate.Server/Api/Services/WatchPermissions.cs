@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Diagnostics.Supervision;
+using Quorate.Http.Http2;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Watching;
 
@@ -110,6 +111,12 @@ internal sealed class WatchPermissions
 
         if (!known.ChecksRanges || (name is not null && view.HasRootRole(name)))
         {
+            return;
+        }
+
+        if (string.IsNullOrEmpty(name) && stream.Count > 0)
+        {
+            stream.Fail(CallEnding.LogInAndResume);
             return;
         }
 
