@@ -61,6 +61,23 @@ public sealed class UpstreamTests
         Assert.Equal(Enumerable.Repeat("done", 5), await Task.WhenAll(calls[1..]));
     }
 
+    [Fact]
+    public async Task A_write_waits_while_no_member_can_be_reached_and_is_then_sent_once()
+    {
+        await using FakeServer member = await FakeServer.StartAsync();
+        await using var relay = new Relay(member.Endpoint);
+        await using var client = new EtcdClient(relay.Endpoint);
+        int sent = 0;
+        relay.Cut();
+
+        Task<int> writing = new Upstream(client, new Accounts()).CallAsync(new PlainCall(), (_, _) => new AsyncUnaryCall<int>(
+            Task.FromResult(++sent), Task.FromResult(Metadata.Empty), () => default, () => [], () => { }));
+        await Eventually.HoldsAsync(() => writing.IsCompleted || relay.Connections > 20);
+        relay.Reconnect();
+
+        Assert.Equal(1, await writing);
+    }
+
     /// <summary>Refuses the first stream, and ends each later one after a response.</summary>
     private sealed class LeaderlessElection : Election.ElectionBase
     {

@@ -30,6 +30,9 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
     private readonly ReadOnlyMemory<byte> _prefix = client.FullKey("").Wire.Memory;
     private readonly ForwardedWriteLimit _writes = new((int)Math.Max(4, accounts.Budget.Limit / BudgetPerWrite));
 
+    /// <summary>Ends a stream so that its client logs in again and resumes it.</summary>
+    public static Status OldToken => new(StatusCode.Unavailable, "grpc-proxy: the token of this stream is no longer valid");
+
     public EtcdClient Client => client;
 
     /// <param name="isRead">Whether the call has no side effects, so that it can be repeated at another member.</param>
@@ -58,7 +61,6 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         bool isRead)
     {
         var grpc = context as GrpcCall;
-        TimeSpan? limit = context.Deadline == DateTime.MaxValue ? null : context.Deadline - DateTime.UtcNow;
         Metadata headers = HeadersOf(context);
         using IDisposable? window = wide?.TryEnter(grpc?.Request);
         ResponseMemory memory = ResponseMemory.Current = MemoryFor<T>(context, window);
@@ -67,7 +69,9 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         grpc?.ResponseMemory = memory;
         try
         {
-            T response = await ClientFor(window).CallAsync(Attempt, isRead, memory.Token, limit).ConfigureAwait(false);
+            T response = await MemberWait
+                .RunAsync(() => ClientFor(window).CallAsync(Attempt, isRead, memory.Token, TimeLeft()), memory.Token)
+                .ConfigureAwait(false);
             grpc?.HasWritten |= !isRead;
             grpc?.EncodedResponse = memory.TakeEncoded();
             return response;
@@ -88,6 +92,8 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         {
             throw ToClient(new Status(error.Code, error.Message), error.Advice);
         }
+
+        TimeSpan? TimeLeft() => context.Deadline == DateTime.MaxValue ? null : context.Deadline - DateTime.UtcNow;
 
         AsyncUnaryCall<T> Attempt(CallInvoker calls, CallOptions options)
         {
@@ -167,7 +173,7 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         for (int others = members.Connection.Endpoints.Count - 1; ; others--)
         {
             (AsyncServerStreamingCall<T> opened, Endpoint endpoint) =
-                await members.OpenAtAsync(call, cancellation).ConfigureAwait(false);
+                await MemberWait.RunAsync(() => members.OpenAtAsync(call, cancellation), cancellation).ConfigureAwait(false);
             using AsyncServerStreamingCall<T> stream = opened;
             for (bool mayMove = others > 0; ; mayMove = false)
             {

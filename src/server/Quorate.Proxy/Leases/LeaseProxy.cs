@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Grpc.Core;
 using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Http.Rpc;
@@ -64,14 +65,28 @@ internal sealed class LeaseProxy(Upstream upstream, EtcdClient renewing, RangeCa
         string caller = Upstream.CallerOf(context);
         Metadata headers = Upstream.HeadersOf(context);
         bool requiresLeader = RequireLeaderEnforcer.IsRequiredBy(headers);
+        bool hasRenewed = false;
         return _pipeline.RunAsync(StartNextAsync,
             QueuedRenewalTtlCorrection.Updater(id => StreamOf(id).RenewAsync(id, cancellation)),
             responseStream, new CallMemory(upstream.AccountOf(context)), cancellation);
 
         async Task<Task<LeaseKeepAliveResponse>?> StartNextAsync(CancellationToken ending) =>
-            await requestStream.MoveNext(ending).ConfigureAwait(false)
-                ? StreamOf(requestStream.Current.ID).RenewAsync(requestStream.Current.ID, ending)
-                : null;
+            await requestStream.MoveNext(ending).ConfigureAwait(false) ? RenewOneAsync(requestStream.Current.ID, ending) : null;
+
+        async Task<LeaseKeepAliveResponse> RenewOneAsync(long id, CancellationToken ending)
+        {
+            try
+            {
+                LeaseKeepAliveResponse response = await StreamOf(id).RenewAsync(id, ending).ConfigureAwait(false);
+                hasRenewed = true;
+                return response;
+            }
+            catch (RpcException error) when (hasRenewed && ClusterConnection.NeedsLogin(error.Status.Detail, caller))
+            {
+                // Authentication was enabled, or the renewals have moved to a member that does not know the token.
+                throw new RpcException(Upstream.OldToken);
+            }
+        }
 
         RenewalStream StreamOf(long id) => _renewals.GetOrAdd((caller, requiresLeader, (long)((ulong)id % Streams)),
             key => new RenewalStream(

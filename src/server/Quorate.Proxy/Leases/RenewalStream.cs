@@ -4,6 +4,7 @@ using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
+using Quorate.Proxy.Api;
 using Metadata = Grpc.Core.Metadata;
 
 namespace Quorate.Proxy.Leases;
@@ -54,7 +55,7 @@ internal sealed class RenewalStream(EtcdClient client, Metadata headers, Supervi
         {
             try
             {
-                return await AskAsync(id, cancellation).ConfigureAwait(false);
+                return await MemberWait.RunAsync(() => AskAsync(id, cancellation), cancellation).ConfigureAwait(false);
             }
             catch (Exception error) when ((attempt < usualAttempts || Stopwatch.GetElapsedTime(start) < s_retryTime)
                 && (error is TimeoutException or RpcException { StatusCode: StatusCode.Unavailable }

@@ -6,6 +6,7 @@ using Quorate.Client.Watching;
 using Quorate.Fairness;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
+using Quorate.Proxy.Api;
 using Metadata = Grpc.Core.Metadata;
 
 namespace Quorate.Proxy.Watching;
@@ -93,7 +94,7 @@ internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared,
         catch (Exception error) when (error is OperationCanceledException or IOException)
         {
             throw new RpcException(_oldToken.IsCancellationRequested
-                ? new Status(StatusCode.Unavailable, "grpc-proxy: the token of this stream is no longer valid")
+                ? Upstream.OldToken
                 : new Status(StatusCode.Cancelled, "etcdserver: watch canceled"));
         }
         finally

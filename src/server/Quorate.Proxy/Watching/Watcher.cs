@@ -215,7 +215,7 @@ internal sealed class Watcher
                 slot.NoteResponse();
                 if (response.Canceled)
                 {
-                    if (IsCreated && ClusterConnection.IsStale(response.CancelReason))
+                    if (IsCreated && ClusterConnection.NeedsLogin(response.CancelReason, _stream.Caller))
                     {
                         _stream.EndForOldToken();
                         return false;
