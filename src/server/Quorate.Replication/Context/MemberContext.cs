@@ -43,6 +43,9 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
     /// <inheritdoc cref="IMember.ObserveExpiries"/>
     public Action<LeaseRevokeRequest, LeaseRevokeResponse>? LeaseExpired { get; set; }
 
+    /// <summary>Null until a server serves this member's clients.</summary>
+    public IClientPorts? ClientPorts { get; set; }
+
     public PeerReports PeerReports { get; } = new();
 
     public PeerSilenceTimer Silence => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;

@@ -71,6 +71,12 @@ public interface IPeerTransport
     /// </summary>
     internal bool WasTlsRefused(IReadOnlyList<string> peerUrls) => false;
 
+    /// <summary>
+    /// Tells a member that it is about to be removed, or that it stays after all. Completes when it has sent its clients away, or
+    /// has not responded in time. It never fails.
+    /// </summary>
+    internal Task AnnounceRemovalAsync(ClusterMember member, bool isWithdrawn) => Task.CompletedTask;
+
     /// <summary>Returns why nothing responds at these URLs; null if something does, even a member without an id.</summary>
     internal Task<string?> ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
         Task.FromResult<string?>(null);

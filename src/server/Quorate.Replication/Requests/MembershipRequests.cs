@@ -50,7 +50,8 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
 
         try
         {
-            await proposer.ProposeChangeAsync(ConfChangeType.RemoveNode, id, default, cancellation).ConfigureAwait(false);
+            await RemovalNotice.AroundAsync(local, id,
+                () => proposer.ProposeChangeAsync(ConfChangeType.RemoveNode, id, default, cancellation)).ConfigureAwait(false);
         }
         catch (EtcdException) when (id == local.Id && local.Lifetime.IsRemovalKnownToMajority)
         {

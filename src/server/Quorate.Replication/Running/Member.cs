@@ -172,6 +172,9 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     /// <summary>Whether a forced recovery has removed this member.</summary>
     internal bool IsReplaced => _parts.Removal.IsReplaced;
 
+    /// <inheritdoc cref="MemberLifetime.IsLeaving"/>
+    internal bool IsLeaving => _local.Lifetime.IsLeaving;
+
     internal Lineage? Lineage => _local.Lineage;
 
     internal Task Published => _local.Published.Task;
@@ -327,6 +330,8 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     public void ReportRemoved() => _local.Supervisor.Observe("removal", _parts.Removal.EndIfConfirmedAsync());
 
+    Task IPeerHandler.ReceiveRemovalNoticeAsync(bool isWithdrawn) => RemovalNotice.ReceiveAsync(_local, isWithdrawn);
+
     void IPeerHandler.ReportStopped(ulong id) => _local.Inbox.Post(new LoopEvent(LoopEventKind.Stopped, id));
 
     void IPeerHandler.ReportStranger(ulong id, IReadOnlyList<string> urls) => _parts.LostDataCheck.CheckUnknownPeer(id, urls);
@@ -341,6 +346,8 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     internal ValueTask<object> ProposeRaw(ulong id, byte[] data, CancellationToken cancellation) =>
         _proposer.ProposeRaw(id, data, cancellation);
+
+    internal void Attach(IClientPorts ports) => _local.ClientPorts = ports;
 
     internal void BeginServing() => _local.SetReady();
 

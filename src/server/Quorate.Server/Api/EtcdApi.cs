@@ -96,8 +96,15 @@ public sealed partial class EtcdApi
     /// </summary>
     internal void Leave()
     {
-        _services.Health.Close();
+        _services.Health.SetClosed(true);
         _context.NoteStopping();
+    }
+
+    /// <summary>Undoes <see cref="Leave"/> for the calls to come.</summary>
+    internal void Resume()
+    {
+        _context.NoteResuming();
+        _services.Health.SetClosed(false);
     }
 
     /// <summary>

@@ -25,9 +25,8 @@ public sealed partial class EtcdServer
 {
     /// <summary>Opens the listeners: those for peers and metrics at once, those for clients when the member is ready.</summary>
     /// <param name="seated">
-    /// For a spare (a member that joins only if the cluster lacks a voter), completes when it has become a voter or has ended.
-    /// Until then it may discard its data and go back to waiting, so it serves no clients. For any other member, the task is
-    /// already complete.
+    /// For a learner that has itself promoted, completes when it has become a voter or has ended. Until then it serves no
+    /// clients, because they would give up after a learner's refusal. For any other member, the task is already complete.
     /// </param>
     internal async Task ServeAsync(HttpListeners listeners, PeerListener peerSide, InterimListeners waiting,
         TlsSettingsFactory tls,
@@ -76,6 +75,12 @@ public sealed partial class EtcdServer
 
         await waiting.HandOverAsync().ConfigureAwait(false);
         await serveClients().ConfigureAwait(false);
+        _clientSide.Reopen = () =>
+        {
+            listeners.BindAgain([.. _options.ClientListenUrls, .. _options.Member.ListenClientHttpUrls.Value]);
+            return PrepareClients(listeners, tls)();
+        };
+        _member.Attach(_clientSide);
     }
 
     /// <summary>
@@ -186,34 +191,6 @@ public sealed partial class EtcdServer
             && !await DiagnosticPages.TryAnswerAsync(context).ConfigureAwait(false))
         {
             await HttpEndpoints.NotFoundAsync(context).ConfigureAwait(false);
-        }
-    }
-
-    /// <summary>
-    /// Closes the client listeners. They stop accepting calls, and long-lived calls such as watches are told to end. Running
-    /// calls get up to the member's request timeout to finish, and then all connections are closed. A client that has read
-    /// nothing of its response for <c>MemoryBudget.StallTime</c> is not waited for, unless its call is a long-lived one.
-    /// </summary>
-    private async Task CloseClientSideAsync()
-    {
-        using var cut = new CancellationTokenSource();
-        _api.Leave();
-        Task[] closing = [.. _clientSide.Select(application => ((IHost)application).StopAsync(cut.Token))];
-        long begin = Environment.TickCount64;
-        while ((_services.EndlessCalls > 0 || (_api.HasWork && !_member.Stopped.IsCompleted))
-            && Environment.TickCount64 - begin < _member.Options.RequestTimeout.TotalMilliseconds)
-        {
-            await Task.Delay(s_drainStep).ConfigureAwait(false);
-        }
-
-        // Listeners without streams close by themselves after the last responses.
-        Task all = Task.WhenAll(closing);
-        await Task.WhenAny(all, Task.Delay(s_lastResponses)).ConfigureAwait(false);
-        await cut.CancelAsync().ConfigureAwait(false);
-        await all.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        foreach (WebApplication application in _clientSide)
-        {
-            await application.DisposeAsync().ConfigureAwait(false);
         }
     }
 

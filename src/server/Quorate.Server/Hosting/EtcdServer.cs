@@ -25,13 +25,11 @@ namespace Quorate.Server.Hosting;
 public sealed partial class EtcdServer : IAsyncDisposable
 {
     private static readonly TimeSpan s_peerDrainTime = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan s_drainStep = TimeSpan.FromMilliseconds(5);
-    private static readonly TimeSpan s_lastResponses = TimeSpan.FromMilliseconds(100);
 
     private readonly EtcdApi _api;
     private readonly ServiceContext _services;
     private readonly Tracing? _tracing;
-    private readonly List<WebApplication> _clientSide = [];
+    private readonly ClientPorts _clientSide;
     private readonly List<WebApplication> _peerSide = [];
     private readonly EtcdLog _log;
     private readonly Member _member;
@@ -46,6 +44,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
         _log = log;
         _services = new ServiceContext(member, ComponentOptionsFactory.ForApi(options) with { Audit = audit });
         _api = new EtcdApi(_services, member.Options.Metrics);
+        _clientSide = new ClientPorts(member, _api, _services, log);
         Supervisor.RegisterMetrics(member.Options.Metrics.Registry);
         MemoryBudgetMetrics.Register(member.Options.Metrics.Registry, _services.Accounts.Budget);
         member.Options.Metrics.Registry
@@ -152,7 +151,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
             await _member.HandOverAsync().ConfigureAwait(false);
         }
 
-        await CloseClientSideAsync().ConfigureAwait(false);
+        await _clientSide.CloseAsync().ConfigureAwait(false);
         _tracing?.Dispose();
         await _member.StopAsync().ConfigureAwait(false);
         await ClosePeerSideAsync().ConfigureAwait(false);

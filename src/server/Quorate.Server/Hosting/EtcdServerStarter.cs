@@ -207,10 +207,19 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
             var lines = new MemberLogger(settings.Log);
             lines.TryStore("failed to record whether this member has a cluster secret", guard.Record);
             lines.TryStore("failed to store the address of this member", () => _chosen?.Write(settings.Record));
-            Task seated = Joiner.IsSpare(member) ? joiner!.Settled : Task.CompletedTask;
-            if (isInitialized && !seated.IsCompleted)
+            bool isSpare = Joiner.IsSpare(member);
+            bool awaitsVote = joiner is not null && !settings.StaysLearner
+                && member.Cluster.Members.GetValueOrDefault(member.Id) is not { IsLearner: false };
+            Task seated = isSpare || awaitsVote ? joiner!.Settled : Task.CompletedTask;
+            if (isInitialized && isSpare && !seated.IsCompleted)
             {
                 waiting.Refuse(clientUrls);
+            }
+            else if (isInitialized && awaitsVote)
+            {
+                // The promotion may take any time, so probes and the service manager must not wait for it.
+                await waiting.OpenAsync(joiner!, clientUrls, metricsUrls: []).ConfigureAwait(false);
+                Waiting?.Invoke();
             }
 
             await server.ServeAsync(listeners, peers, waiting, tls, operations, transport, seated, cancellation)

@@ -121,6 +121,16 @@ internal sealed class ClusterRequestHandler(IMember member, IPeerHandler handler
         }
     }
 
+    /// <summary>Ignores a notice for a member that had this address before, or from another cluster with the same ids.</summary>
+    public Task ReceiveRemovalNoticeAsync(HttpContext context)
+    {
+        IHeaderDictionary headers = context.Request.Headers;
+        return headers[PeerHeaders.RaftTo] == $"{member.Id:x}" && headers[PeerHeaders.ClusterId] == $"{member.ClusterId:x}"
+            && !Lineage.Differ(Lineage.Parse(headers[PeerHeaders.Lineage]), handler.Lineage)
+            ? handler.ReceiveRemovalNoticeAsync(isWithdrawn: context.Request.Method == "DELETE")
+            : ErrorAsync(context, 412, "the notice is for another member");
+    }
+
     public async Task DowngradeEnabledAsync(HttpContext context)
     {
         senders.SetClusterId(context);

@@ -14,7 +14,7 @@ namespace Quorate.Server.Peers;
 [EditorBrowsable(EditorBrowsableState.Never)]
 public sealed class PeerEndpoints
 {
-    // The next four paths are Quorate's extensions to etcd's peer protocol.
+    // The next five paths are Quorate's extensions to etcd's peer protocol.
 
     /// <summary>
     /// The path at which a member that has lost its database receives the copy that it has requested from another member. Only
@@ -32,6 +32,9 @@ public sealed class PeerEndpoints
     /// The path at which a member receives the snapshot together with the last pages of a <see cref="PreCopy"/>.
     /// </summary>
     internal const string FinishPath = "/quorate/snapshot/finish";
+
+    /// <summary>The path at which a member gets a <see cref="RemovalNotice"/> by PUT, and its withdrawal by DELETE.</summary>
+    internal const string RemovalPath = "/quorate/removal";
 
     /// <summary>How long the sender of a POST request's body may send nothing before the read fails.</summary>
     internal static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(5);
@@ -68,6 +71,7 @@ public sealed class PeerEndpoints
             "/raft/snapshot" or PagesPath or FinishPath => OnlyAsync("POST", context, _snapshots.PostSnapshotAsync),
             "/raft/probing" => ProbeAsync(context),
             DatabaseRequestPath => OnlyAsync("POST", context, _snapshots.SendDatabaseAsync),
+            RemovalPath when context.Request.Method is "PUT" or "DELETE" => _cluster.ReceiveRemovalNoticeAsync(context),
             "/members" => OnlyAsync("GET", context, _cluster.GetMembersAsync),
             "/version" => OnlyAsync("GET", context, GetVersionAsync),
             "/leases" => _leases.RenewLeaseAsync(context),

@@ -23,6 +23,9 @@ internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
     /// <summary>The time limit for asking the leader to promote a learner, which it answers only after a commit.</summary>
     private static readonly TimeSpan s_commitLimit = TimeSpan.FromSeconds(15);
 
+    /// <summary>The time limit for the notice of a removal. A hung member must be removable within etcdctl's 5 s.</summary>
+    private static readonly TimeSpan s_noticeLimit = TimeSpan.FromSeconds(1.5);
+
     /// <summary>The time limit for the hash of a whole store.</summary>
     private static readonly TimeSpan s_hashLimit = TimeSpan.FromMinutes(30);
 
@@ -92,6 +95,19 @@ internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
             HttpStatusCode.PreconditionFailed => throw EtcdErrors.MemberNotLearner,
             _ => response.EnsureSuccessStatusCode().StatusCode,
         }, _ => throw EtcdErrors.TimedOut, cancellation);
+    }
+
+    public Task AnnounceRemovalAsync(ClusterMember member, ulong clusterId, Lineage? lineage, bool isWithdrawn)
+    {
+        var query = new Query(isWithdrawn ? HttpMethod.Delete : HttpMethod.Put, PeerEndpoints.RemovalPath, s_noticeLimit)
+        {
+            Headers =
+            [
+                (PeerHeaders.ClusterId, clusterId.ToString("x")), (PeerHeaders.Lineage, lineage?.ToString()),
+                (PeerHeaders.RaftTo, member.HexId),
+            ],
+        };
+        return Task.WhenAll(member.PeerUrls.Select(url => AskAsync([url], query, (_, _) => true, _ => false, default)));
     }
 
     public Task<KeyHash?> GetHashAsync(ClusterMember member, ulong clusterId, Lineage? lineage, long revision,

@@ -149,6 +149,9 @@ public sealed partial class PeerTransport : IPeerTransport
     Task<string?> IPeerTransport.ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
         _queries.ProbeAsync(peerUrls, cancellation);
 
+    Task IPeerTransport.AnnounceRemovalAsync(ClusterMember member, bool isWithdrawn) =>
+        _queries.AnnounceRemovalAsync(member, Identity.ClusterId, _handler?.Lineage, isWithdrawn);
+
     public Task<PeerVersion?> GetVersionAsync(ClusterMember member, CancellationToken cancellation) =>
         _queries.GetVersionAsync(member, cancellation);
 

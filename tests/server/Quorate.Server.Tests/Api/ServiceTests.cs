@@ -217,7 +217,7 @@ public sealed class ServiceTests : IAsyncLifetime
         Assert.Equal(HealthCheckResponse.Types.ServingStatus.NotServing, await responses.NextAsync());
         service.SetServing(true);
         Assert.Equal(HealthCheckResponse.Types.ServingStatus.Serving, await responses.NextAsync());
-        service.Close();
+        service.SetClosed(true);
         Assert.Equal(HealthCheckResponse.Types.ServingStatus.NotServing, await responses.NextAsync());
         Assert.Equal(EtcdErrors.ServerStopped.Message, (await Assert.ThrowsAsync<EtcdException>(() => watching)).Message);
     }
@@ -227,7 +227,7 @@ public sealed class ServiceTests : IAsyncLifetime
     {
         var service = new HealthService(new ServiceContext(_server.Member, new ApiOptions()));
         using GatewayCallContext call = Calls.Context(CancellationToken.None);
-        service.Close();
+        service.SetClosed(true);
         service.SetServing(true);
         Assert.Equal(HealthCheckResponse.Types.ServingStatus.NotServing, (await service.Check(new(), call)).Status);
     }

@@ -434,6 +434,19 @@ public sealed class JoinTests : IDisposable
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
     }
 
+    [Fact]
+    public async Task A_future_voter_takes_clients_only_once_it_votes()
+    {
+        await using EtcdServer running = await EtcdServer.StartAsync(Embedded("running"), _limit.Token);
+        EtcdServerOptions options = Embedded("joining");
+        options.Join = [.. running.ClientUrls];
+
+        // This is how the program starts a member. An embedded one waits for its vote in any case.
+        await using EtcdServer joined = await new EtcdServerStarter(options.ToFlags(), options.OpenLog()).RunAsync(_limit.Token);
+
+        Assert.False(joined.Member.IsLearner);
+    }
+
     private static EtcdOptions Parse(params string[] flags) =>
         EtcdOptions.FromCommandLine(flags, new Dictionary<string, string>());
 

@@ -105,6 +105,8 @@ internal sealed class RemovalCheck(MemberContext local)
             return;
         }
 
+        // A member of Go etcd gives no notice of a removal.
+        local.Supervisor.Observe("removal", local.ClientPorts?.DismissAsync() ?? Task.CompletedTask);
         try
         {
             // Begin to ask the remaining members at once, in parallel with the minimum wait. By the end of that wait, an operator

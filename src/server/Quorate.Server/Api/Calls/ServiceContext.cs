@@ -38,7 +38,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     private const int MaxProposals = 20;
 
     private readonly RequestTimes _times = new(member.Options.Metrics);
-    private readonly CancellationTokenSource _stopping = new();
+    private volatile CancellationTokenSource _stopping = new();
     private LeaderLossNotifier? _leaderLoss;
     private int _endlessCalls;
 
@@ -371,6 +371,9 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     }
 
     internal void NoteStopping() => _stopping.Cancel();
+
+    /// <summary>Replaces <see cref="Stopping"/> for later calls, because the client listeners open again.</summary>
+    internal void NoteResuming() => _stopping = new CancellationTokenSource();
 
     internal void CountLongLived(int change) => Interlocked.Add(ref _endlessCalls, change);
 

@@ -16,7 +16,7 @@ internal sealed class HealthService(ServiceContext services) : Health.HealthBase
     /// <param name="reason">Why the server does not serve, for the log.</param>
     public void SetServing(bool isServing, string reason = "")
     {
-        if (!Change(isServing))
+        if (!Change(ref _isServing, isServing) || _isClosed)
         {
             return;
         }
@@ -28,14 +28,10 @@ internal sealed class HealthService(ServiceContext services) : Health.HealthBase
     }
 
     /// <summary>
-    /// Sets the status to NOT_SERVING because the server is stopping. Clients that watch the health get that status, and then
-    /// their calls end, so that they use another member.
+    /// While the server's client ports are closed, its status is NOT_SERVING. Clients that watch the health get that status, and
+    /// then their calls end, so that they use another member.
     /// </summary>
-    public void Close()
-    {
-        _isClosed = true;
-        Change(isServing: false);
-    }
+    public void SetClosed(bool isClosed) => Change(ref _isClosed, isClosed);
 
     public override Task<HealthCheckResponse> Check(HealthCheckRequest request, ServerCallContext context)
     {
@@ -57,7 +53,8 @@ internal sealed class HealthService(ServiceContext services) : Health.HealthBase
     {
         bool isKnown = request.Service.Length == 0;
         HealthCheckResponse.Types.ServingStatus? sent = null;
-        using CancellationTokenRegistration diverged = services.Member.Divergence.Found.Register(() => Change(isServing: false));
+        using CancellationTokenRegistration diverged =
+            services.Member.Divergence.Found.Register(() => Change(ref _isServing, false));
         while (true)
         {
             (HealthCheckResponse.Types.ServingStatus status, Task changed) = Status();
@@ -80,21 +77,18 @@ internal sealed class HealthService(ServiceContext services) : Health.HealthBase
         }
     }
 
-    /// <summary>
-    /// Sets the status and wakes the Watch calls. Returns false, and does nothing, if the status is the same as before. After
-    /// <c>Close</c> it ignores SERVING, and always wakes them for NOT_SERVING, so that they end.
-    /// </summary>
-    private bool Change(bool isServing)
+    /// <summary>Sets a flag and wakes the Watch calls. Returns false, and does nothing, if it has that value already.</summary>
+    private bool Change(ref bool flag, bool value)
     {
         TaskCompletionSource changed;
         lock (_gate)
         {
-            if (_isClosed ? isServing : _isServing == isServing)
+            if (flag == value)
             {
                 return false;
             }
 
-            _isServing = isServing;
+            flag = value;
             (changed, _changed) = (_changed, new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously));
         }
 
@@ -106,7 +100,8 @@ internal sealed class HealthService(ServiceContext services) : Health.HealthBase
     {
         lock (_gate)
         {
-            return (_isServing && services.Member.Divergence.Reason is null ? HealthCheckResponse.Types.ServingStatus.Serving
+            return (_isServing && !_isClosed && services.Member.Divergence.Reason is null
+                ? HealthCheckResponse.Types.ServingStatus.Serving
                 : HealthCheckResponse.Types.ServingStatus.NotServing, _changed.Task);
         }
     }

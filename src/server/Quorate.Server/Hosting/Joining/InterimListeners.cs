@@ -15,7 +15,7 @@ using Quorate.Server.Security;
 namespace Quorate.Server.Hosting.Joining;
 
 /// <summary>
-/// Answers on the client and metrics ports while a member with --join has no data and cannot serve them yet. It tells probes that
+/// Answers on the client and metrics ports while a member with --join has no data or no vote yet. It tells probes that
 /// the process is alive but not ready, and accepts the request to found a cluster. It speaks no HTTP/2, so gRPC clients choose
 /// another member.
 /// </summary>
@@ -132,7 +132,7 @@ internal sealed class InterimListeners(HttpListeners listeners, BoundSockets soc
 
     private Task AnswerProbeAsync(HttpContext context)
     {
-        const string Reason = "this member has no data, and waits for its cluster";
+        const string Reason = "this member waits to join its cluster";
         if (context.Request.Path.StartsWithSegments("/livez", StringComparison.Ordinal))
         {
             return HttpEndpoints.TextAsync(context, StatusCodes.Status200OK, "ok\n");
