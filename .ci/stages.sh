@@ -12,7 +12,6 @@ declare -A packages=(
   [unit]="openssl python3"
   [native]="gcc zlib1g-dev"
   [docs]=python3
-  [bench]="golang-go golang-etcd-server-dev"
   [end-to-end]="curl iproute2 openssl python3"
   [release]="buildah curl iproute2 lintian openssl systemd unzip"
 )
@@ -80,7 +79,7 @@ stage_docs() {
 }
 
 stage_bench() {
-  check "format, vet and build of the Go load" bench/go-load/build artifacts/go-load
+  check "format, vet and build of the Go load" .ci/go-build bench/go-load artifacts/go-load
 }
 
 stage_simulation() {

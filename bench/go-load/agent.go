@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	pb "go.etcd.io/etcd/etcdserver/etcdserverpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 )
 
 // An agent is one client of a fleet. It registers a key under a lease, renews the lease, and watches some keys.

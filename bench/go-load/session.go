@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	pb "go.etcd.io/etcd/etcdserver/etcdserverpb"
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/metadata"
@@ -90,7 +90,7 @@ func (s *session) dial() {
 		sharedTLS = &tls.Config{RootCAs: configOf("").TLS.RootCAs, Certificates: []tls.Certificate{pair}}
 	})
 	var err error
-	s.connection, err = grpc.Dial(strings.TrimPrefix(s.urls[s.member], "https://"), grpc.WithNoProxy(),
+	s.connection, err = grpc.NewClient(strings.TrimPrefix(s.urls[s.member], "https://"), grpc.WithNoProxy(),
 		grpc.WithTransportCredentials(credentials.NewTLS(sharedTLS)),
 		grpc.WithReadBufferSize(bufferSize), grpc.WithWriteBufferSize(bufferSize))
 	if err != nil {
