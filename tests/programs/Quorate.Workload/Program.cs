@@ -1,8 +1,18 @@
 // Writes, watches and holds a lock with the client library, for the test bed of Quorate.EndToEnd.Tests (Hosts/BedClient.cs).
 // It is a process of its own so that it has the network and the resolver of its host.
 // Arguments: NAME LOCK_SECONDS CONNECTION_STRING
+// With the arguments "quorate NAME URLS" or "dotnet-etcd NAME URLS", it is an application of the client matrix (README.md).
 using Quorate;
 using Quorate.Client;
+using Quorate.Workload;
+
+if (args is ["quorate" or "dotnet-etcd", _, _])
+{
+    await (args[0] == "quorate"
+        ? Applications.RunQuorateAsync(args[1], args[2])
+        : Applications.RunDotnetEtcdAsync(args[1], args[2]));
+    return;
+}
 
 string name = args[0];
 await using var client = new EtcdClient(args[2]);
