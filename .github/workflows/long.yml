@@ -35,6 +35,7 @@ jobs:
           - full-heap
           - backups
           - chaos
+          - clients
           - differential
           - mixed-apply
           - official-etcd

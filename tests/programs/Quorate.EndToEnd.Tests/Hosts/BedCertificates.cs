@@ -35,6 +35,7 @@ internal sealed class BedCertificates(string folder)
         request 'Client root' | cfssl gencert -initca - | cfssljson -bare ca
         issue intermediate 'Client intermediate' ca ca
         issue server etcd intermediate server '*.{{TestBed.Domain}},{{TestBed.ServiceName}}'
+        issue renewed etcd intermediate server '*.{{TestBed.Domain}},{{TestBed.ServiceName}}'
         issue root root intermediate client
         issue app app intermediate client
         issue anonymous '' intermediate client
@@ -53,6 +54,18 @@ internal sealed class BedCertificates(string folder)
             "Debian's golang-cfssl and easy-rsa are not installed");
         await Command.OutputAsync("sh", ["-ec", Script, folder]);
         return new BedCertificates(folder);
+    }
+
+    /// <summary>Swaps the certificate and key of the client port with a second pair, and returns the new chain.</summary>
+    public string Rotate()
+    {
+        foreach (string suffix in (string[])[".crt", "-key.pem"])
+        {
+            File.Replace($"{folder}/renewed{suffix}", $"{folder}/server{suffix}", $"{folder}/former");
+            File.Move($"{folder}/former", $"{folder}/renewed{suffix}");
+        }
+
+        return File.ReadAllText($"{folder}/server.crt");
     }
 
     /// <param name="user">"root", "app", or "anonymous", which has no common name, as the JSON gateway demands.</param>

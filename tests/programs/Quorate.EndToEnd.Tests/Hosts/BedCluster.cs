@@ -14,6 +14,9 @@ internal sealed class BedCluster(string[] etcd, BedCertificates certificates, Be
     /// <summary>The hosts of the current members, and their latest processes.</summary>
     public Dictionary<BedHost, RunningProgram> Members { get; } = [];
 
+    /// <summary>The server program for the members that start from now on.</summary>
+    public string Program { get; set; } = etcd[0];
+
     public BedCertificates Certificates => certificates;
 
     /// <summary>The operator's host.</summary>
@@ -39,7 +42,7 @@ internal sealed class BedCluster(string[] etcd, BedCertificates certificates, Be
             await bed.AddHostAsync("etcd03", 114, isServer: true),
         ];
         await Task.WhenAll(hosts.Select(host => cluster.StartMemberAsync(host, InitialCluster(hosts), "new")));
-        StartBalancer(balancer, hosts);
+        StartBalancer(balancer, bed.Servers);
         foreach (string command in (string[])["user add root --no-password", "user grant-role root root", $"role add {User}",
             $"role grant-permission {User} readwrite / --prefix", $"user add {User}:{Password}", $"user grant-role {User} {User}",
             "auth enable"])
@@ -53,14 +56,23 @@ internal sealed class BedCluster(string[] etcd, BedCertificates certificates, Be
     /// <summary>Starts or restarts a member, and waits until it serves a linearizable read.</summary>
     public async Task StartMemberAsync(BedHost host, string initialCluster, string state)
     {
-        RunningProgram member = Members[host] = host.Start(
-        [
-            .. etcd, $"--name={host.Name}", "--data-dir=data", .. certificates.ServerFlags, "--bcrypt-cost=4",
-            "--listen-peer-urls=https://0.0.0.0:2380", $"--initial-advertise-peer-urls={PeerUrl(host)}",
-            "--listen-client-urls=https://0.0.0.0:2379", $"--advertise-client-urls={ClientUrl(host)}",
-            "--initial-cluster-token=etcd-cluster-1", $"--initial-cluster={initialCluster}", $"--initial-cluster-state={state}",
-        ]);
-        await member.PrintedAsync("ready to serve client requests");
+        Launch(host, "--initial-cluster-token=etcd-cluster-1", $"--initial-cluster={initialCluster}",
+            $"--initial-cluster-state={state}");
+        await ServingAsync(host);
+    }
+
+    /// <summary>Starts a member with the flags that tell it its cluster, and does not wait.</summary>
+    public void Launch(BedHost host, params string[] flags) => Members[host] = host.Start(
+    [
+        Program, .. etcd[1..], $"--name={host.Name}", "--data-dir=data", .. certificates.ServerFlags, "--bcrypt-cost=4",
+        "--listen-peer-urls=https://0.0.0.0:2380", $"--initial-advertise-peer-urls={PeerUrl(host)}",
+        "--listen-client-urls=https://0.0.0.0:2379", $"--advertise-client-urls={ClientUrl(host)}", .. flags,
+    ]);
+
+    /// <summary>Waits until a member serves a linearizable read.</summary>
+    public async Task ServingAsync(BedHost host)
+    {
+        await Members[host].PrintedAsync("ready to serve client requests");
         await AskAsync(host, "get", "health");
     }
 
@@ -75,7 +87,7 @@ internal sealed class BedCluster(string[] etcd, BedCertificates certificates, Be
     public Task<string> AskAsync(BedHost member, params string[] arguments) => admin.RetryAsync(
         [Comparison.GoEtcdctl, $"--endpoints={ClientUrl(member)}", .. certificates.EtcdctlFlags("root"), .. arguments]);
 
-    private static void StartBalancer(BedHost host, BedHost[] members)
+    private static void StartBalancer(BedHost host, IEnumerable<BedHost> members)
     {
         Needs.Require(File.Exists("/usr/sbin/haproxy"), "haproxy is not installed");
         File.WriteAllText($"{host.Folder}/haproxy.cfg", $"""

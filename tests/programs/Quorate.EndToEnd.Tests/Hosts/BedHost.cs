@@ -37,6 +37,9 @@ internal sealed class BedHost : IAsyncDisposable
 
     public string IPv6 => $"2001:db8::{Number}";
 
+    /// <summary>The host as a <see cref="Connection"/> needs it.</summary>
+    public Host Link => new(IPv4, _networkNamespace);
+
     public bool IsServer => _memory is not null;
 
     /// <summary>The working directory of the host's programs.</summary>
@@ -78,6 +81,14 @@ internal sealed class BedHost : IAsyncDisposable
             },
             () => $"{string.Join(' ', command)}: {last.Output}{last.Error}");
         return last.Output;
+    }
+
+    public void SaveLogs(string folder)
+    {
+        foreach ((int number, (string title, RunningProgram program)) in _programs.Index())
+        {
+            File.WriteAllText($"{folder}/{Name}-{number}-{title}.log", program.Output);
+        }
     }
 
     public async ValueTask DisposeAsync()

@@ -28,6 +28,8 @@ internal sealed class TestBed : IAsyncDisposable
     /// <summary>The end of the output of each program that was started on a host.</summary>
     public string Logs => string.Concat(_hosts.Select(host => host.Logs));
 
+    public IEnumerable<BedHost> Servers => _hosts.Where(host => host.IsServer);
+
     public static async Task<TestBed> CreateAsync()
     {
         Needs.Require(NamespaceNetwork.IsPossible, "network namespaces need root and iproute2");
@@ -78,6 +80,9 @@ internal sealed class TestBed : IAsyncDisposable
         _extraRecords.AddRange(records);
         return PublishAsync();
     }
+
+    /// <summary>Writes the whole output of each program into a folder.</summary>
+    public void SaveLogs(string folder) => _hosts.ForEach(host => host.SaveLogs(Directory.CreateDirectory(folder).FullName));
 
     public async ValueTask DisposeAsync()
     {

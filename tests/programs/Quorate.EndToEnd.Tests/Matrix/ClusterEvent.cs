@@ -1,0 +1,38 @@
+namespace Quorate.EndToEnd.Tests.Matrix;
+
+/// <summary>Something that happens to a cluster while applications use it.</summary>
+/// <param name="Breaks">How often a member stops or the leader changes. Each time can catch a call in flight.</param>
+internal sealed record ClusterEvent(string Name, int Breaks, Func<Operator, Task> Run)
+{
+    public static readonly ClusterEvent[] All =
+    [
+        // These two libraries fail if they have a password while authentication is off.
+        new("auth-enable", 1, steps => steps.EnableAuthAsync())
+        {
+            Prepare = steps => steps.DisableAuthAsync(),
+            Without = ["node", "dotnet-etcd"],
+        },
+        new("restart", 3, steps => steps.RestartAllAsync()),
+        new("leader-move", 1, steps => steps.MoveLeaderAsync()),
+        new("removal", 1, steps => steps.RemoveLeaderAsync()),
+        new("join", 0, steps => steps.JoinAsync()) { Members = 2 },
+        new("drain", 1, steps => steps.DrainLeaderAsync()),
+        new("replacement", 1, steps => steps.ReplaceLeaderAsync()),
+        new("defragmentation", 0, steps => steps.DefragmentAsync()),
+        new("snapshot", 1, steps => steps.InstallSnapshotAsync()),
+        new("certificate", 0, steps => steps.RotateCertificateAsync()),
+        new("killed-leader", 1, steps => steps.KillLeaderAsync()) { IsPlanned = false },
+        new("upgrade", 3, steps => steps.RestartAllAsync()) { Prepare = steps => steps.DowngradeAsync() },
+    ];
+
+    public bool IsPlanned { get; private init; } = true;
+
+    /// <summary>The size of the cluster before the event.</summary>
+    public int Members { get; private init; } = 3;
+
+    /// <summary>The clients that cannot take part.</summary>
+    public string[] Without { get; private init; } = [];
+
+    /// <summary>What comes before the event, and is not judged.</summary>
+    public Func<Operator, Task> Prepare { get; private init; } = _ => Task.CompletedTask;
+}
