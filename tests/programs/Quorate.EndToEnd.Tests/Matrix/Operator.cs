@@ -6,6 +6,8 @@ namespace Quorate.EndToEnd.Tests.Matrix;
 /// <summary>The steps of the events. Where Go etcd lacks a command, they use "member add" and "member remove".</summary>
 internal sealed class Operator(Site site)
 {
+    private readonly HashSet<RunningProgram> _spares = [];
+
     private BedCluster Cluster => site.Cluster;
 
     private BedHost Vacant => site.Servers.First(host => !Cluster.Members.ContainsKey(host));
@@ -77,6 +79,7 @@ internal sealed class Operator(Site site)
     {
         string[] drain = [.. Cluster.Etcdctl(Programs.Etcdctl), "member", "drain", leader.Name];
         Cluster.Launch(successor, [.. JoinFlags(), "--voters=3"]);
+        _spares.Add(Cluster.Members[successor]);
         await Cluster.Admin.RetryAsync(drain);
         await Cluster.ServingAsync(successor);
     });
@@ -162,8 +165,9 @@ internal sealed class Operator(Site site)
     {
         // A former spare does not exit.
         RunningProgram member = Cluster.Members[host];
-        await Eventually.HoldsAsync(async () => member.HasExited || await host.ShellAsync("ss -Htn sport 2379") == "",
-            () => $"{host.Name} keeps its clients");
+        await Eventually.HoldsAsync(
+            async () => member.HasExited || (_spares.Contains(member) && await host.ShellAsync("ss -Htn sport 2379") == ""),
+            () => $"{host.Name} still serves");
         await member.KillAsync();
         Cluster.Members.Remove(host);
         await host.ShellAsync("rm -rf data");

@@ -11,6 +11,7 @@ namespace Quorate.EndToEnd.Tests.Matrix;
 internal sealed class Site(TestBed bed, string etcd) : IAsyncDisposable
 {
     private readonly ConcurrentDictionary<(string Client, string Route), Application> _applications = [];
+    private Operator? _operator;
 
     public string Etcd => etcd;
 
@@ -51,7 +52,7 @@ internal sealed class Site(TestBed bed, string etcd) : IAsyncDisposable
     {
         (string, string)[] wanted = [.. cells.Select(cell => (cell.Client, cell.Route))];
         await Task.WhenAll(_applications.Keys.Except(wanted).Select(StopAsync));
-        var steps = new Operator(this);
+        Operator steps = _operator ??= new Operator(this);
         await steps.ResizeAsync(@event.Members);
         await @event.Prepare(steps);
         await Task.WhenAll(wanted.Select(PrepareAsync));
