@@ -54,12 +54,7 @@ internal sealed class Operator(Site site)
         await RunAsync($"move-leader {await IdOfAsync(Cluster.Members.Keys.First(host => host != leader))}");
     }
 
-    public async Task RemoveLeaderAsync()
-    {
-        BedHost leader = await LeaderAsync();
-        await RunAsync($"member remove {await IdOfAsync(leader)}", doneError: "not found");
-        await RetireAsync(leader);
-    }
+    public async Task RemoveLeaderAsync() => await RemoveAsync(await LeaderAsync());
 
     public async Task JoinAsync()
     {
@@ -75,18 +70,18 @@ internal sealed class Operator(Site site)
         await StartAddedAsync(host);
     }
 
-    public Task DrainLeaderAsync() => HandOverAsync(async (leader, successor) =>
+    public Task DrainAsync() => HandOverAsync(async (host, successor) =>
     {
-        string[] drain = [.. Cluster.Etcdctl(Programs.Etcdctl), "member", "drain", leader.Name];
+        string[] drain = [.. Cluster.Etcdctl(Programs.Etcdctl), "member", "drain", host.Name];
         Cluster.Launch(successor, [.. JoinFlags(), "--voters=3"]);
         _spares.Add(Cluster.Members[successor]);
         await Cluster.Admin.RetryAsync(drain);
         await Cluster.ServingAsync(successor);
     });
 
-    public Task ReplaceLeaderAsync() => HandOverAsync(async (leader, successor) =>
+    public Task ReplaceAsync() => HandOverAsync(async (host, successor) =>
     {
-        RunningProgram replace = Cluster.Admin.Start([.. Cluster.Etcdctl(Programs.Etcdctl), "member", "replace", leader.Name,
+        RunningProgram replace = Cluster.Admin.Start([.. Cluster.Etcdctl(Programs.Etcdctl), "member", "replace", host.Name,
             $"--name={successor.Name}", $"--peer-urls={BedCluster.PeerUrl(successor)}"]);
         await replace.PrintedAsync("ETCD_INITIAL_CLUSTER");
         await StartAddedAsync(successor);
@@ -130,18 +125,21 @@ internal sealed class Operator(Site site)
         await StartAsync(leader);
     }
 
+    /// <summary>Gives the seat of a follower to the vacant host, and then that of the leader.</summary>
     private async Task HandOverAsync(Func<BedHost, BedHost, Task> onQuorate)
     {
-        if (site.IsQuorate)
+        BedHost leader = await LeaderAsync();
+        foreach (BedHost host in new[] { Cluster.Members.Keys.First(host => host != leader), leader })
         {
-            BedHost leader = await LeaderAsync();
-            await onQuorate(leader, Vacant);
-            await RetireAsync(leader);
-            return;
+            await (site.IsQuorate ? onQuorate(host, Vacant) : JoinAsync());
+            await (site.IsQuorate ? RetireAsync(host) : RemoveAsync(host));
         }
+    }
 
-        await JoinAsync();
-        await RemoveLeaderAsync();
+    private async Task RemoveAsync(BedHost host)
+    {
+        await RunAsync($"member remove {await IdOfAsync(host)}", doneError: "not found");
+        await RetireAsync(host);
     }
 
     private string[] JoinFlags()

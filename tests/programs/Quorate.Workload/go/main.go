@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"log"
+	"math/rand"
 	"os"
 	"strings"
 	"time"
@@ -31,7 +32,10 @@ func main() {
 	}
 	for round := 0; round < 100000; round++ {
 		put(client, "/keys/"+name)
-		get(client, "/keys/"+name)
+		// The client takes the members in turn. In a fixed rhythm, a faulty one could get only the reads, which it retries.
+		if rand.Intn(2) == 0 {
+			get(client, "/keys/"+name)
+		}
 		time.Sleep(50 * time.Millisecond)
 	}
 }
