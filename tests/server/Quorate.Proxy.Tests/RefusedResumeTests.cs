@@ -19,13 +19,15 @@ public sealed class RefusedResumeTests
     /// <summary>The cancel response must carry the original watch id.</summary>
     [Fact]
     public Task The_proxy_cancels_a_watch_if_the_user_has_lost_read_permission() =>
-        WatchAsync("rpc error: code = PermissionDenied desc = etcdserver: permission denied", async (_, next) =>
+        WatchAsync("valid", "rpc error: code = PermissionDenied desc = etcdserver: permission denied", async (_, next) =>
             Assert.True(await next is { WatchId: WatchId, Created: false, Canceled: true }));
 
     /// <summary>Ending the stream makes the client log in again.</summary>
-    [Fact]
-    public Task The_proxy_ends_a_watch_stream_if_the_auth_token_is_no_longer_valid() =>
-        WatchAsync("rpc error: code = Unauthenticated desc = etcdserver: invalid auth token", async (running, next) =>
+    [Theory]
+    [InlineData("old", "Unauthenticated desc = etcdserver: invalid auth token")]
+    [InlineData("", "PermissionDenied desc = etcdserver: permission denied")]
+    public Task The_proxy_ends_a_watch_stream_if_the_auth_token_is_missing_or_no_longer_valid(string token, string refusal) =>
+        WatchAsync(token, $"rpc error: code = {refusal}", async (running, next) =>
         {
             Assert.Same(running, await Task.WhenAny(running, next));
             Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => running)).StatusCode);
@@ -34,13 +36,14 @@ public sealed class RefusedResumeTests
     /// <param name="check">
     /// Receives the task in which the proxy serves the watch stream, and the first response after the Created response.
     /// </param>
-    private static async Task WatchAsync(string refusal, Func<Task, Task<WatchResponse>, Task> check)
+    private static async Task WatchAsync(string token, string refusal, Func<Task, Task<WatchResponse>, Task> check)
     {
         await using FakeServer member = await FakeServer.StartAsync(new RefusingMember(refusal));
         await using var client = new EtcdClient(member.Endpoint);
         using var ending = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         var call = new OneWatchCall();
-        using var stream = new ClientWatchStream(client, new SharedWatches(new ProxyMetrics()), [], "", new Accounts().Create());
+        using var stream =
+            new ClientWatchStream(client, new SharedWatches(new ProxyMetrics()), [], token, new Accounts().Create());
         Task running = stream.RunAsync(call, call, ending.Token);
         Assert.True(await call.Responses.Reader.ReadAsync(ending.Token) is { WatchId: WatchId, Created: true, Canceled: false });
 

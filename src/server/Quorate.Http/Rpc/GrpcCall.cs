@@ -47,6 +47,8 @@ internal sealed class GrpcCall : ClientCall
     /// <summary>Whether the request's headers declare gzip. Requests may then be compressed, and so may responses.</summary>
     public bool IsCompressed => _head.IsCompressed;
 
+    public bool IsFromGo => MetadataOf("user-agent")?.Contains("grpc-go/", StringComparison.Ordinal) == true;
+
     public HttpContext Http => _http ??= Stream.CreateContext();
 
     public override string? MetadataOf(string name) => Stream.Head.Find(name);

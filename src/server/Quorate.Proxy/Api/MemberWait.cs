@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using Grpc.Core;
 using Quorate.Client.Connections;
 
@@ -9,15 +10,17 @@ internal static class MemberWait
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(250);
 
     /// <summary>Repeats a call until it reaches a member, or the client's deadline or cancellation ends it.</summary>
-    public static async Task<T> RunAsync<T>(Func<Task<T>> call, CancellationToken cancellation)
+    /// <param name="patience">After this time, the call fails instead; null for no limit.</param>
+    public static async Task<T> RunAsync<T>(Func<Task<T>> call, CancellationToken cancellation, TimeSpan? patience = null)
     {
+        long start = Stopwatch.GetTimestamp();
         while (true)
         {
             try
             {
                 return await call().ConfigureAwait(false);
             }
-            catch (Exception error) when (FoundNoMember(error))
+            catch (Exception error) when (FoundNoMember(error) && !(Stopwatch.GetElapsedTime(start) >= patience))
             {
                 await Task.Delay(s_pause, cancellation).ConfigureAwait(false);
             }

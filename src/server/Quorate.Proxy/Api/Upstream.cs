@@ -69,8 +69,9 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         grpc?.ResponseMemory = memory;
         try
         {
+            TimeSpan? patience = isRead && IsRetriedByClient(grpc, headers) ? (TimeLeft() ?? TimeSpan.FromMinutes(1)) / 10 : null;
             T response = await MemberWait
-                .RunAsync(() => ClientFor(window).CallAsync(Attempt, isRead, memory.Token, TimeLeft()), memory.Token)
+                .RunAsync(() => ClientFor(window).CallAsync(Attempt, isRead, memory.Token, TimeLeft()), memory.Token, patience)
                 .ConfigureAwait(false);
             grpc?.HasWritten |= !isRead;
             grpc?.EncodedResponse = memory.TakeEncoded();
@@ -206,6 +207,13 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
     /// </summary>
     private static bool ReturnsPairs(object? write) =>
         write is TxnRequest or PutRequest { PrevKv: true } or DeleteRangeRequest { PrevKv: true };
+
+    /// <summary>
+    /// Whether a read should wait only briefly for a member, because its client retries it, at another proxy if it has one.
+    /// etcd's Go client does so with a Range. Quorate's requires a leader if it has other endpoints.
+    /// </summary>
+    private static bool IsRetriedByClient(GrpcCall? read, Metadata headers) => RequireLeaderEnforcer.IsRequiredBy(headers)
+        || (read is { Request: RangeRequest, IsFromGo: true } && headers.Get("client-api-version") is not null);
 
     private EtcdClient ClientFor(IDisposable? window) => window is null ? client : wide!.Client;
 
