@@ -41,14 +41,6 @@ public sealed class CallEndingTests : CallTestBase
     }
 
     [Theory]
-    [InlineData(0, 0, "grpc-java-netty/1.70", true)]
-    [InlineData(9, 5, "grpc-go/1.81.1", true)]
-    [InlineData(9, 0, "grpc-go/1.81.1", false)]
-    [InlineData(9, 5, "grpc-python/1.51", false)]
-    public void A_watch_without_memory_moves_its_stream_only_if_no_other_suffers(int others, int from, string by, bool moves) =>
-        Assert.Equal(moves, CallEnding.MovesWatchStream(others, from, by));
-
-    [Theory]
     [InlineData("content-length", "1")]
     [InlineData("odd!name", "value ")]
     public async Task Metadata_that_etcd_accepts_does_not_fail_a_call(string name, string value)

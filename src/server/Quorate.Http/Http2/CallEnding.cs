@@ -37,12 +37,4 @@ internal static class CallEnding
             (new Status(StatusCode.Unavailable, failure.Detail), true),
         _ => (failure, false),
     };
-
-    /// <summary>
-    /// Whether a watch that finds no memory ends its whole stream, so that the client tries another member, instead of being
-    /// cancelled, which is final. That must cost no running watch: either there is none, or Go's client is resuming them, as a
-    /// start revision suggests, and will do so again.
-    /// </summary>
-    public static bool MovesWatchStream(int runningWatches, long startRevision, string? userAgent) =>
-        runningWatches == 0 || (startRevision > 0 && userAgent?.Contains("grpc-go/", StringComparison.Ordinal) == true);
 }

@@ -58,7 +58,7 @@ public sealed class WatchStream : IDisposable
     /// Decides whether a watch that finds no memory fails the whole stream with <see cref="MemoryBudget.ShortageText"/>, instead
     /// of being refused; null for never.
     /// </summary>
-    internal Predicate<WatchCreateRequest>? FailsOnShortage { get; set; }
+    internal Func<bool>? FailsOnShortage { get; set; }
 
     /// <summary>Whether another response is ready, so that the caller can send it together with the last one.</summary>
     public bool HasMore
@@ -149,7 +149,7 @@ public sealed class WatchStream : IDisposable
             };
             if (!_feed.TryAdd(watcher))
             {
-                if (FailsOnShortage?.Invoke(request) == true)
+                if (FailsOnShortage?.Invoke() == true)
                 {
                     Fail(new EtcdException(Grpc.Core.StatusCode.ResourceExhausted, MemoryBudget.ShortageText));
                 }

@@ -102,6 +102,7 @@ internal sealed class UnreadCalls : IAsyncDisposable
     {
         string answer = $"{status} {Encoding.UTF8.GetString(start)}";
         bool isRefused = status.StartsWith("8 ", StringComparison.Ordinal)
+            || status.StartsWith("14 etcdserver: the memory for requests", StringComparison.Ordinal)
             || answer.Contains("code\":8", StringComparison.Ordinal);
         return (isRefused, start.Length == StartSize) switch
         {

@@ -64,9 +64,9 @@ public sealed class SlowWatcherTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_stalled_watch_stream_is_reset_with_INTERNAL_ERROR_so_that_clients_resume_the_watch()
+    public async Task A_stalled_watch_stream_is_reset_with_REFUSED_STREAM_so_that_clients_resume_the_watch()
     {
-        const int InternalError = 2;
+        const int RefusedStream = 7;
         await PutAsync("a", 4 * ValueSize);
         Stream body = await WatchAsync("grpc", new WatchCreateRequest { Key = Bytes("a"), StartRevision = 2 });
         await body.ReadExactlyAsync(new byte[1000], _timeout.Token);
@@ -79,7 +79,7 @@ public sealed class SlowWatcherTests : IAsyncLifetime
         Assert.True(SpinWait.SpinUntil(() => _server.Member.Watches.StreamCount == 0, TimeSpan.FromMinutes(1)));
         HttpProtocolException error =
             await Assert.ThrowsAsync<HttpProtocolException>(() => body.CopyToAsync(Stream.Null, _timeout.Token));
-        Assert.Equal(InternalError, error.ErrorCode);
+        Assert.Equal(RefusedStream, error.ErrorCode);
     }
 
     /// <summary>Also checks that the slow watcher does not delay another watcher.</summary>

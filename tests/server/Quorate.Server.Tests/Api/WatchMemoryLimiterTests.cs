@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
+using Microsoft.Extensions.Time.Testing;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Server.Api;
@@ -13,6 +14,24 @@ namespace Quorate.Server.Tests.Api;
 /// <summary>The memory that a watch stream uses is limited, whatever its client requests.</summary>
 public sealed class WatchMemoryLimiterTests
 {
+    [Theory]
+    [InlineData(true, 5, 1, true)]
+    [InlineData(false, 5, 1, false)]
+    [InlineData(true, 0, 1, false)]
+    [InlineData(true, 5, 10, false)]
+    public void Only_an_unbroken_series_of_Go_watches_with_revisions_is_a_resumption(bool isGo, int from, int pause, bool holds)
+    {
+        var time = new FakeTimeProvider();
+        var resumption = new WatchResumption(isGo, time);
+        foreach ((int seconds, int revision) in new[] { (1, 5), (pause, from), (1, 5) })
+        {
+            time.Advance(TimeSpan.FromSeconds(seconds));
+            resumption.NoteRequest(revision);
+        }
+
+        Assert.Equal(holds, resumption.IsUnderWay);
+    }
+
     [Theory]
     [InlineData("refusal")]
     [InlineData("create and cancel")]

@@ -4,7 +4,6 @@ using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
-using Quorate.Http.Http2;
 using Quorate.Http.Rpc;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
@@ -40,8 +39,6 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         using WatchStream stream = services.Member.Watches.Open(services.AccountOf(context));
         (context as ClientCall)?.Progressed += stream.Queue.Touch;
         stream.Footprint = (context as ClientCall)?.Caller.Footprint;
-        stream.FailsOnShortage = request => context is GrpcCall call && services.Member.Cluster.Voters.Length > 1
-            && CallEnding.MovesWatchStream(stream.Count, request.StartRevision, call.MetadataOf("user-agent"));
         _permissions.Add(stream, services.CertifiedNameOf(context));
         services.Calls.Load.Track(stream, () => ServiceContext.OriginOf(context));
 
@@ -91,6 +88,10 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
     private async Task ReadRequestsAsync(IAsyncStreamReader<WatchRequest> requests, WatchStream stream,
         Dictionary<long, Activity> spans, ServerCallContext context, CancellationToken ended)
     {
+        // A refused watch is final for its client, so end the stream instead if that costs no other watch.
+        var resumption = new WatchResumption(context is GrpcCall { IsFromGo: true }, services.Member.Options.Time);
+        stream.FailsOnShortage = () =>
+            context is GrpcCall && services.Member.Cluster.Voters.Length > 1 && (stream.Count == 0 || resumption.IsUnderWay);
         var pace = new LoopPacer(stream.Account);
         while (await pace.NextAsync(NextAsync(requests, ended)).ConfigureAwait(false))
         {
@@ -99,6 +100,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
             switch (request.RequestUnionCase)
             {
                 case WatchRequest.RequestUnionOneofCase.CreateRequest:
+                    resumption.NoteRequest(request.CreateRequest.StartRevision);
                     await CreateAsync(request.CreateRequest, stream, spans, context).ConfigureAwait(false);
                     break;
                 case WatchRequest.RequestUnionOneofCase.CancelRequest:
