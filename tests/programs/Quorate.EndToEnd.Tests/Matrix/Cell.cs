@@ -11,6 +11,7 @@ internal sealed record Cell(ClusterEvent Event, string Client, string Route)
     /// <summary>Whether any round broke a promise that holds whatever Go etcd does.</summary>
     public bool BreaksPromise => Event.IsPlanned && OnQuorate.Any(harm => (Client, Route) switch
     {
+        ("go", _) when Event.DeniesCalls => harm.Exceeds(new(int.MaxValue, 0, 0)),
         ("go" or "quorate", "direct") => harm.Exceeds(new(0, 0, 0)),
         ("go" or "quorate", _) => harm.Exceeds(new(Event.Breaks, 0, 0)),
         ("java" or "python", _) => harm.Exceeds(new(int.MaxValue, 0, 0)),

@@ -10,6 +10,7 @@ internal sealed record ClusterEvent(string Name, int Breaks, Func<Operator, Task
         new("auth-enable", 1, steps => steps.EnableAuthAsync())
         {
             Prepare = steps => steps.DisableAuthAsync(),
+            DeniesCalls = true,
             Without = ["node", "dotnet-etcd"],
         },
         new("restart", 3, steps => steps.RestartAllAsync()),
@@ -26,6 +27,12 @@ internal sealed record ClusterEvent(string Name, int Breaks, Func<Operator, Task
     ];
 
     public bool IsPlanned { get; private init; } = true;
+
+    /// <summary>
+    /// Whether calls are judged by their nameless certificate until the client logs in. etcd answers "permission denied" then,
+    /// and so does Quorate, but Go's client logs in only after other errors, or for a new stream.
+    /// </summary>
+    public bool DeniesCalls { get; private init; }
 
     /// <summary>The size of the cluster before the event.</summary>
     public int Members { get; private init; } = 3;
