@@ -78,6 +78,9 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
 
     public bool RespondsQuickly { get; set; }
 
+    /// <summary>Whether the call itself waits for the server's other calls to finish, so that it must not be counted.</summary>
+    public bool AwaitsOtherCalls { get; set; }
+
     public bool NeedsOutcome { get; set; }
 
     /// <summary>

@@ -80,7 +80,7 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
     /// it. That excludes a call whose response waits for the client (<c>Pending</c>), and a long-lived method. It also excludes a
     /// streaming call or a plain HTTP request whose response has begun, because that may last for any time.
     /// </summary>
-    public bool IsInProgress => IsStarted && Pending is null
+    public bool IsInProgress => IsStarted && Pending is null && Call is not { AwaitsOtherCalls: true }
         && !(Head.GrpcMethod is { } method ? method.IsLongLived || (method.IsStream && IsBegun) : IsBegun);
 
     /// <summary>The ASP.NET side of a request that is not a gRPC call; otherwise null.</summary>

@@ -18,7 +18,7 @@ internal sealed class ClientPorts(Member member, EtcdApi api, ServiceContext ser
     private static readonly TimeSpan s_step = TimeSpan.FromMilliseconds(5);
     private static readonly TimeSpan s_lastResponses = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>How long a removal waits for running calls. It is short, because the removal may be one of them.</summary>
+    /// <summary>How long a removal waits for running calls. It is short, because its caller has a deadline.</summary>
     private static readonly TimeSpan s_lastCalls = TimeSpan.FromSeconds(1);
 
     private readonly SemaphoreSlim _changing = new(1, 1);

@@ -51,6 +51,13 @@ public sealed partial class EtcdServer
             await peers.ConfigureAwait(false);
         }
 
+        waiting.Metrics = async http =>
+        {
+            if (await HttpAccessCheck.PassAsync(http, _services).ConfigureAwait(false))
+            {
+                await _api.HandleMetricsPortAsync(http).ConfigureAwait(false);
+            }
+        };
         await waiting.CloseMetricsAsync().ConfigureAwait(false);
         await ServeMetricsAsync(listeners, tls.Clients).ConfigureAwait(false);
         _log.Info("now serving peer/client/metrics",

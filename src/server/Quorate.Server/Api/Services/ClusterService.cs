@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Http.Callers;
 using Quorate.Protocol;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Hosting;
@@ -26,6 +27,7 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
 
     public override async Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, ServerCallContext context)
     {
+        (context as ClientCall)?.AwaitsOtherCalls = request.ID == services.Member.Id;
         await services.Member.RemoveMemberAsync(request.ID, context.CancellationToken).ConfigureAwait(false);
         var response = new MemberRemoveResponse { Header = services.Header(0) };
 

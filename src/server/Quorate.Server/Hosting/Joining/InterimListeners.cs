@@ -35,6 +35,9 @@ internal sealed class InterimListeners(HttpListeners listeners, BoundSockets soc
     private EtcdUrl[] _standIns = [];
     private volatile bool _isSpare;
 
+    /// <summary>Serves /metrics once the member runs; null before that.</summary>
+    public RequestDelegate? Metrics { get; set; }
+
     public async Task OpenAsync(Joiner joiner, IReadOnlyList<EtcdUrl> clientUrls, IReadOnlyList<EtcdUrl> metricsUrls)
     {
         var gate = new TlsAcceptor(tls, "client", checksAddress: false, log) { RefusesHttp2 = true };
@@ -142,6 +145,11 @@ internal sealed class InterimListeners(HttpListeners listeners, BoundSockets soc
         {
             return HttpEndpoints.TextAsync(context, StatusCodes.Status200OK,
                 "# HELP quorate_spare Exists on a host that waits as a spare.\n# TYPE quorate_spare gauge\nquorate_spare 1\n");
+        }
+
+        if (Metrics is not null && context.Request.Path == "/metrics")
+        {
+            return Metrics(context);
         }
 
         if (context.Request.Path != "/health")
