@@ -34,8 +34,9 @@ public sealed class CallEndingTests : CallTestBase
         await OpenAsync(1, Echo);
         await OpenAsync(3, Echo);
 
-        Assert.Equal([0, 0, 0, 3, 0, 0, 0, 0], (await NextAsync(FrameType.GoAway)).Payload);
+        Assert.Equal([0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0], (await NextAsync(FrameType.GoAway)).Payload);
         Assert.EndsWith($"grpc-status=14 grpc-message={MemoryBudget.ShortageText}", await TrailersAsync(3));
+        Assert.Equal([0, 0, 0, 3, 0, 0, 0, 0], (await NextAsync(FrameType.GoAway)).Payload);
         finish.SetResult();
         Assert.Contains(StatusOk, await TrailersAsync(1));
     }
@@ -67,6 +68,45 @@ public sealed class CallEndingTests : CallTestBase
             .Count();
 
         Assert.InRange(accepted, least, most);
+    }
+
+    [Fact]
+    public async Task A_call_that_crosses_the_first_GOAWAY_is_served()
+    {
+        int calls = 0;
+        Limits = new Http2Limits { GoAwayTime = Timeout.InfiniteTimeSpan };
+        await BeginAsync(only: Endless((_, _, _) => ++calls == 1 ? throw MemoryBudgetError.Error() : Task.CompletedTask));
+        await OpenAsync(1, Echo);
+        await NextAsync(FrameType.GoAway);
+
+        await OpenAsync(3, Echo);
+
+        Assert.Contains(StatusOk, await TrailersAsync(3));
+        Assert.True(Client.Server.HasWork(TimeSpan.Zero));
+    }
+
+    [Theory]
+    [InlineData("etcdserver: member has diverged: its hash differs", true)]
+    [InlineData("etcdserver: the member waits for free disk space", true)]
+    [InlineData("etcdserver: no leader", false)]
+    public void A_stream_is_sent_away_only_for_a_condition_of_this_member(string text, bool sendsAway)
+    {
+        var failure = new Status(StatusCode.Unavailable, text);
+        Assert.Equal((failure, sendsAway), CallEnding.Of(failure, isStream: true, hasWritten: false));
+    }
+
+    [Theory]
+    [InlineData("grpc-node-js/1.14.7", "token", 3)]
+    [InlineData("grpc-node-js/1.14.7", "other", 0)]
+    [InlineData("grpc-go/1.81.0", "token", 0)]
+    public async Task Only_a_watch_that_cannot_renew_its_token_delays_a_stop(string agent, string field, int seconds)
+    {
+        var head = new TaskCompletionSource<RequestHead>(TaskCreationOptions.RunContinuationsAsynchronously);
+        await BeginAsync(only: Endless((_, _, call) => Task.FromResult(head.TrySetResult(((GrpcCall)call).Stream.Head))));
+
+        await OpenAsync(1, "/etcdserverpb.Watch/Watch", ("user-agent", agent), (field, "value"));
+
+        Assert.Equal(TimeSpan.FromSeconds(seconds), CallEnding.GraceOf(await head.Task));
     }
 
     private StreamingGrpcMethod<PutRequest, PutRequest> Endless(DuplexStreamingServerMethod<PutRequest, PutRequest> handler)

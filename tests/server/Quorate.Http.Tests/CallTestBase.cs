@@ -25,6 +25,8 @@ public abstract class CallTestBase : IAsyncDisposable
     /// </summary>
     private protected Accounts Accounts { get; set; } = new(256 << 20);
 
+    private protected Http2Limits Limits { get; set; } = new();
+
     private protected ConnectionLimit? ConnectionLimit { get; set; }
 
     /// <summary>The connection that was opened last.</summary>
@@ -70,7 +72,7 @@ public abstract class CallTestBase : IAsyncDisposable
     {
         _decoder = new HpackDecoder();
         _connections.Add(new TestConnection(head => head.Find("content-type") is null ? null : only ?? Service.Find(head),
-            new Http2Limits(), Accounts, unreadLimit, ConnectionLimit));
+            Limits, Accounts, unreadLimit, ConnectionLimit));
         byte[] setting = [0, 4, 0, 0, 0, 0];
         BinaryPrimitives.WriteUInt32BigEndian(setting.AsSpan(2), window);
         settings ??= setting;

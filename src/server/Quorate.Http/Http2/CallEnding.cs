@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Quorate.Fairness;
+using Quorate.Protocol;
 
 namespace Quorate.Http.Http2;
 
@@ -26,8 +27,9 @@ internal static class CallEnding
 
     /// <summary>Returns the status for a call that has failed, and whether its client should leave the connection.</summary>
     /// <remarks>
-    /// A stream that finds no memory here may find it at another member. A unary call keeps RESOURCE_EXHAUSTED, which tells its
-    /// client that it had no effect, unless it had one.
+    /// A stream that finds no memory, a full disk or diverged data here may fare better at another member. A unary call keeps
+    /// RESOURCE_EXHAUSTED, which tells its client that it had no effect, unless it had one. "No leader" sends nobody away: during
+    /// an election all members say so, and all clients would reconnect at once.
     /// </remarks>
     public static (Status Status, bool SendsAway) Of(Status failure, bool isStream, bool hasWritten) => failure switch
     {
@@ -35,6 +37,18 @@ internal static class CallEnding
             (new Status(StatusCode.Unavailable, MemoryBudget.LostResponseText), false),
         { Detail: MemoryBudget.ShortageText, StatusCode: StatusCode.ResourceExhausted } when isStream =>
             (new Status(StatusCode.Unavailable, failure.Detail), true),
-        _ => (failure, false),
+        _ => (failure, isStream && IsAboutThisMember(failure)),
     };
+
+    /// <summary>Returns how long a watch stream still runs after a stopping server has sent its GOAWAY.</summary>
+    /// <remarks>
+    /// The next member may not know the stream's token. Other clients then log in again, but Node's etcd3 does that only in unary
+    /// calls, and gives up its watches. etcd's slow stop gives it the time for such a call.
+    /// </remarks>
+    public static TimeSpan GraceOf(RequestHead head) => head is { Token: not null, Path: "/etcdserverpb.Watch/Watch" }
+        && head.Find("user-agent")?.Contains("grpc-node", StringComparison.Ordinal) == true ? TimeSpan.FromSeconds(3) : default;
+
+    private static bool IsAboutThisMember(Status failure) => failure.StatusCode == StatusCode.Unavailable
+        && (EtcdErrors.KindOf(failure.Detail) == EtcdErrorKind.MemberDiverged
+            || failure.Detail.EndsWith(EtcdErrors.SpaceWaitText, StringComparison.Ordinal));
 }

@@ -3,7 +3,7 @@ using Fields = System.Collections.Generic.IEnumerable<System.Collections.Generic
 namespace Quorate.Http.Http2;
 
 /// <summary>
-/// Sends away a client whose streams this server has no room for: after a pause, it gets a GOAWAY and then their errors.
+/// Sends away a client whose streams this server cannot serve now: after a pause, it gets a GOAWAY and then their errors.
 /// </summary>
 /// <remarks>
 /// The GOAWAY makes the client open its next stream on a new connection, which a balancer can lead to another member. Its running
@@ -12,7 +12,7 @@ namespace Quorate.Http.Http2;
 /// </remarks>
 /// <param name="gate">The connection's lock.</param>
 internal sealed class DelayedRefusals(
-    Lock gate, OutgoingFrameBuffer writer, StreamTable streams, FrameSender sender, Action goAway)
+    Lock gate, OutgoingFrameBuffer writer, StreamTable streams, FrameSender sender, GoAwaySender goAway)
 {
     /// <summary>The most errors that wait on one connection. They take about 100 bytes each.</summary>
     public const int MaxWaiting = 256;
@@ -26,6 +26,7 @@ internal sealed class DelayedRefusals(
     {
         if (_waiting.Count == MaxWaiting)
         {
+            stream.Account.Supervisor.Observe("connection", goAway.BeginAsync());
             return false;
         }
 
@@ -42,9 +43,10 @@ internal sealed class DelayedRefusals(
     private async Task SendLaterAsync()
     {
         await Task.Delay(s_pause).ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
-        goAway();
+        Task closing;
         lock (gate)
         {
+            closing = goAway.BeginAsync();
             foreach ((uint id, bool hasEnded, int? status, Fields fields) in _waiting)
             {
                 writer.WriteFields(id, status, fields, endsStream: true);
@@ -58,5 +60,6 @@ internal sealed class DelayedRefusals(
         }
 
         sender.Send();
+        await closing.ConfigureAwait(false);
     }
 }

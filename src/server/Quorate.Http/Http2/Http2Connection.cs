@@ -32,6 +32,7 @@ internal sealed class Http2Connection
     private readonly ShutdownDeliveryCheck _delivery;
     private readonly ResponseScheduler _scheduler;
     private readonly FrameSender _sender;
+    private readonly GoAwaySender _goAway;
     private bool _hasSettings;
 
     public Http2Connection(ConnectionContext context, IByteChannel channel, Http2Server server)
@@ -47,6 +48,7 @@ internal sealed class Http2Connection
         _delivery = new ShutdownDeliveryCheck(_writer);
         _scheduler = new ResponseScheduler(_writer, _streams, _delivery, share);
         _sender = new FrameSender(_gate, _writer, _scheduler, channel, context, Accounts.Own);
+        _goAway = new GoAwaySender(this, _gate, _writer, _streams, _sender);
         Responses = new ResponseWriter(_gate, _writer, _streams, _scheduler, _sender);
         _windows = new ReceiveWindows(_writer, _streams, Accounts.Own.Budget, share);
         Requests = new RequestReceiver(this, _gate, _writer, _streams, _windows, _scheduler, _sender);
@@ -65,7 +67,7 @@ internal sealed class Http2Connection
     public ResponseWriter Responses { get; }
 
     /// <summary>Is created on first use. The connection's lock guards it.</summary>
-    public DelayedRefusals Refusals => field ??= new(_gate, _writer, _streams, _sender, () => GoAway(Http2Error.None, ""));
+    public DelayedRefusals Refusals => field ??= new(_gate, _writer, _streams, _sender, _goAway);
 
     /// <summary>
     /// Handles requests until either side closes the connection. It does not pause reading while calls are busy, because the next
@@ -116,7 +118,7 @@ internal sealed class Http2Connection
         }
         catch (Http2Exception error)
         {
-            GoAway(error.Error, error.Message);
+            _goAway.Finish(error.Error, error.Message);
             isBroken = true;
         }
         catch (Exception error)
@@ -147,7 +149,7 @@ internal sealed class Http2Connection
         {
             bool isReading = _delivery.HasProgressed(patience);
             hasWork = _streams.Open.Any(stream => stream.IsInProgress || (stream.Pending is not null && isReading))
-                || _delivery.Probe(patience);
+                || _delivery.Probe(patience) || _goAway.IsUnderWay;
         }
 
         _sender.Send();
@@ -374,32 +376,27 @@ internal sealed class Http2Connection
     }
 
     /// <summary>
-    /// Sends a GOAWAY frame, which tells the client to open no more streams. Without an error, it is sent only if the connection
-    /// is not closing yet. After an error, the caller closes the connection.
-    /// </summary>
-    private void GoAway(Http2Error error, string reason)
-    {
-        lock (_gate)
-        {
-            if (_streams.IsClosing && error == Http2Error.None)
-            {
-                return;
-            }
-
-            _streams.IsClosing = true;
-            _writer.WriteGoAway(Requests.LastStreamId, error, reason);
-        }
-
-        _sender.Send();
-    }
-
-    /// <summary>
     /// Called when the server shuts down. Accepts no more calls, and cancels the <c>Stopping</c> token of each open call. Calls
     /// that would never end by themselves, such as watches, then end, so that their clients connect to another member.
     /// </summary>
-    private void Shutdown()
+    private void Shutdown() => Accounts.Own.Supervisor.Observe("connection", ShutDownAsync());
+
+    private async Task ShutDownAsync()
     {
-        GoAway(Http2Error.None, "");
+        Task closing;
+        lock (_gate)
+        {
+            closing = _goAway.BeginAsync();
+        }
+
+        _sender.Send();
+        NoteStopping();
+        await closing.ConfigureAwait(false);
+        NoteStopping(); // for the calls that were on their way
+    }
+
+    private void NoteStopping()
+    {
         Http2Stream[] streams;
         lock (_gate)
         {
@@ -408,7 +405,7 @@ internal sealed class Http2Connection
 
         foreach (Http2Stream stream in streams)
         {
-            stream.Call?.NoteStopping();
+            stream.Call?.NoteStopping(CallEnding.GraceOf(stream.Head));
         }
     }
 

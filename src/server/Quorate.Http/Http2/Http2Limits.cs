@@ -42,4 +42,7 @@ internal sealed record Http2Limits
             KeepAliveTimeout = hasPings ? timeout : TimeSpan.MaxValue,
         };
     }
+
+    /// <summary>How long a connection still accepts calls after its first GOAWAY. It covers a long round trip.</summary>
+    internal TimeSpan GoAwayTime { get; init; } = TimeSpan.FromMilliseconds(200);
 }

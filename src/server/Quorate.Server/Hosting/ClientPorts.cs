@@ -77,7 +77,9 @@ internal sealed class ClientPorts(Member member, EtcdApi api, ServiceContext ser
 
     private async Task WaitForCallsAsync(TimeSpan limit)
     {
+        // The listeners tell their connections on other threads, and until then those look idle.
         long end = After(limit);
+        await Task.WhenAny(Task.WhenAll(_closing), Task.Delay(s_lastResponses)).ConfigureAwait(false);
         while ((services.EndlessCalls > 0 || (api.HasWork && !member.Stopped.IsCompleted)) && Environment.TickCount64 < end)
         {
             await Task.Delay(s_step).ConfigureAwait(false);
@@ -89,20 +91,20 @@ internal sealed class ClientPorts(Member member, EtcdApi api, ServiceContext ser
 
     private async Task ReopenWhenDueAsync()
     {
-        while (Environment.TickCount64 < Volatile.Read(ref _reopenAt))
+        for (bool isDue = false; !isDue;)
         {
             await Task.Delay(s_lastResponses, member.Ending).ConfigureAwait(false);
-        }
-
-        await ChangeAsync(async () =>
-        {
-            if (Reopen is not null && !member.IsLeaving)
+            await ChangeAsync(async () =>
             {
-                log.Warn("taking clients again, because this member was not removed");
-                api.Resume();
-                await Reopen().ConfigureAwait(false);
-            }
-        }).ConfigureAwait(false);
+                isDue = Environment.TickCount64 >= Volatile.Read(ref _reopenAt);
+                if (isDue && Reopen is not null && !member.IsLeaving)
+                {
+                    log.Warn("taking clients again, because this member was not removed");
+                    api.Resume();
+                    await Reopen().ConfigureAwait(false);
+                }
+            }).ConfigureAwait(false);
+        }
     }
 
     private async Task ChangeAsync(Func<Task> change)
