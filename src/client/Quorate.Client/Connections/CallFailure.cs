@@ -13,8 +13,8 @@ namespace Quorate.Client.Connections;
 internal static class CallFailure
 {
     /// <summary>
-    /// The HTTP/2 error code HTTP_1_1_REQUIRED (RFC 9113 §7). A member that is still waiting to join a cluster (--join) refuses
-    /// HTTP/2 connections with it.
+    /// The HTTP/2 error code HTTP_1_1_REQUIRED (RFC 9113 §7). A member of 0.6.0 that still waits to join a cluster (--join)
+    /// refuses HTTP/2 connections with it.
     /// </summary>
     private const long Http11Required = 0xd;
 
@@ -26,9 +26,10 @@ internal static class CallFailure
 
     /// <summary>
     /// Whether the server refused the HTTP/2 stream without processing it, because the member is stopping or the connection has
-    /// too many streams.
+    /// too many streams. That excludes a refusal of the whole connection, by a member that waits to join.
     /// </summary>
-    public static bool IsRefusedStream(RpcException error) => HasHttp2Error(error, DuplexRetryGuard.RefusedStream);
+    public static bool IsRefusedStream(RpcException error) =>
+        error.Status.DebugException is not NoConnectionException && HasHttp2Error(error, DuplexRetryGuard.RefusedStream);
 
     /// <summary>
     /// Whether the HTTP/2 stream was reset, or its whole connection ended with an error code. The two cannot be told apart,

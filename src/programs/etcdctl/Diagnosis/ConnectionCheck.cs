@@ -128,9 +128,11 @@ internal static class ConnectionCheck
             // In TLS 1.3, the client's handshake ends before the server has checked the client's certificate. A refusal therefore
             // shows only in the server's next message, which this write and read wait for.
             await secure.WriteAsync(s_greeting, limit).ConfigureAwait(false);
-            if (await secure.ReadAsync(new byte[1], limit).ConfigureAwait(false) > 0)
+            byte[] answer = new byte[4];
+            if (await secure.ReadAtLeastAsync(answer, answer.Length, throwOnEndOfStream: false, limit).ConfigureAwait(false) > 0)
             {
-                return (secure.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2 ? null : NoGrpc, hasCertificate);
+                bool speaks = secure.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2 && answer[^1] == SettingsFrame;
+                return (speaks ? null : NoGrpc, hasCertificate);
             }
         }
         catch (Exception error) when (error is AuthenticationException or IOException)

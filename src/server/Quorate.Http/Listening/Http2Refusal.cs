@@ -7,8 +7,11 @@ internal static class Http2Refusal
 {
     private static readonly TimeSpan s_linger = TimeSpan.FromSeconds(2);
 
-    /// <summary>A GOAWAY frame with last stream 0 and the error HTTP_1_1_REQUIRED (RFC 9113 §6.8).</summary>
-    private static readonly byte[] s_goAway = [0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xd];
+    /// <summary>
+    /// A GOAWAY frame with last stream 0 (RFC 9113 §6.8). Its error is REFUSED_STREAM, which gRPC reports as UNAVAILABLE. No
+    /// SETTINGS precede it, so clients that wait for those never count the connection as ready.
+    /// </summary>
+    private static readonly byte[] s_goAway = [0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 7];
 
     /// <summary>
     /// Sends the GOAWAY frame, and waits briefly for the client to close the connection. If the server closed first, the client

@@ -1,6 +1,8 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Grpc.Core;
+using Grpc.Net.Client;
 using Quorate.Client;
 using Quorate.Protocol;
 using Quorate.Replication.Joining;
@@ -445,6 +447,31 @@ public sealed class JoinTests : IDisposable
         await using EtcdServer joined = await new EtcdServerStarter(options.ToFlags(), options.OpenLog()).RunAsync(_limit.Token);
 
         Assert.False(joined.Member.IsLearner);
+    }
+
+    [Theory]
+    [LinuxOnly]
+    [InlineData("http")]
+    [InlineData("https")]
+    public async Task A_waiting_member_is_unavailable_to_other_clients_so_that_they_try_the_next(string scheme)
+    {
+        var place = Place.Find();
+        string url = $"{scheme}://{place.Address}:{place.ClientPort}";
+        EtcdServerOptions options = Embedded("waiting");
+        (options.ListenClientUrls, options.Join, options.Flags["auto-tls"]) = ([url], [url], "true");
+        Task<EtcdServer> waiting = EtcdServer.StartAsync(options, _limit.Token);
+        using var http = new HttpClient(new SocketsHttpHandler
+        {
+            SslOptions = { RemoteCertificateValidationCallback = (_, sent, _, _) => sent is not null },
+        });
+        await Eventually.HoldsAsync(async () => await Record.ExceptionAsync(() => http.GetStringAsync($"{url}/livez")) is null);
+        using GrpcChannel channel = GrpcChannel.ForAddress(url, new() { HttpClient = http });
+
+        RpcException error = await Assert.ThrowsAsync<RpcException>(async () => await new KV.KVClient(channel).PutAsync(new()));
+
+        Assert.Equal(StatusCode.Unavailable, error.StatusCode);
+        await _limit.CancelAsync();
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
     }
 
     private static EtcdOptions Parse(params string[] flags) =>
