@@ -83,6 +83,21 @@ public sealed class SimpleTokensTests
         }
     }
 
+    [Fact]
+    public void New_logins_do_not_displace_the_token_of_an_open_stream()
+    {
+        var tokens = new SimpleTokens(TimeProvider.System, TimeSpan.FromDays(1), () => 10 * SimpleTokens.TokenSize);
+        string held = tokens.Assign("user", tokens.NewPrefix(), 1, 1);
+        tokens.CountStream(held, 1);
+
+        for (int login = 0; login < 100; login++)
+        {
+            tokens.Assign("user", tokens.NewPrefix(), 1, 1);
+        }
+
+        Assert.Equal(("user", 10), (tokens.Resolve(held, 1)?.User, tokens.Count));
+    }
+
     /// <summary>Both count seconds.</summary>
     private sealed class Clocks : TimeProvider
     {

@@ -299,6 +299,39 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await ExpectChangeAsync(3);
     }
 
+    [Fact]
+    public async Task A_stream_whose_first_watch_finds_no_memory_ends_so_that_its_client_tries_again()
+    {
+        using Reservation taken = _account.Reserve(evict: null);
+        Assert.True(taken.TryAdd(_account.Budget.Limit / 5 * 3));
+
+        Create(id: 1, startRevision: 0);
+
+        Assert.Contains(MemoryBudget.ShortageText, (await Assert.ThrowsAnyAsync<Exception>(() => _running)).Message);
+    }
+
+    [Fact]
+    public async Task A_stream_that_has_outlived_its_token_ends_only_when_that_disturbs_no_watch()
+    {
+        await JoinAsync(id: 1);
+        await RefuseAsync(id: 2);
+        Assert.True(await NextAsync() is { Created: true, Canceled: true });
+        Send(new WatchRequest { CancelRequest = new() { WatchId = 1 } });
+        await NextAsync();
+
+        await RefuseAsync(id: 3);
+
+        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => _running)).StatusCode);
+
+        async Task RefuseAsync(long id)
+        {
+            const string Reason = "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token";
+            Create(id, startRevision: 0);
+            await (await _member.Streams.Reader.ReadAsync(_ending.Token)).Responses
+                .WriteAsync(new() { Header = new(), WatchId = NoId, Created = true, Canceled = true, CancelReason = Reason });
+        }
+    }
+
     private static WatchResponse Progress(long revision) => new() { Header = new() { Revision = revision }, WatchId = NoId };
 
     private static WatchResponse Change(long revision, int size = 0) => new()

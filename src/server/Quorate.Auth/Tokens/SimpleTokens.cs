@@ -140,7 +140,7 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
     {
         for (int chances = queue.Count; queue.TryDequeue(out Entry? oldest); chances--)
         {
-            if (chances == 0 || oldest.Uses < Entry.Reused)
+            if (chances == 0 || (oldest.Uses < Entry.Reused && !_streams.ContainsKey(oldest.Token)))
             {
                 Remove(oldest);
                 return;

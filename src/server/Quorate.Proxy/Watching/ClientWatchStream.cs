@@ -4,6 +4,7 @@ using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Watching;
 using Quorate.Fairness;
+using Quorate.Http.Callers;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
 using Quorate.Proxy.Api;
@@ -64,6 +65,21 @@ internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared,
     /// same permissions.
     /// </summary>
     public string Caller => caller;
+
+    /// <summary>Whether the stream has had a watch, so that its token was valid once.</summary>
+    public bool HasWatched { private get; set; }
+
+    /// <summary>
+    /// Whether all watches of the stream have ended. Nothing then keeps its token in use at the members, and ending the stream
+    /// disturbs no watch.
+    /// </summary>
+    public bool HasBecomeIdle()
+    {
+        lock (Delivery)
+        {
+            return HasWatched && !_watchers.Values.Any(watcher => watcher.IsCreated);
+        }
+    }
 
     /// <summary>Ends the stream with a status after which the client authenticates again and resumes its watches.</summary>
     public void EndForOldToken() => _ = _oldToken.CancelAsync();
@@ -176,6 +192,13 @@ internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared,
         }
         else if (!TryCharge(request))
         {
+            if (_watchers.Count == 0)
+            {
+                // A refused watch is final for its client. An ended stream is tried again, perhaps at another proxy.
+                slot.Dispose();
+                throw MemoryBudgetError.Error();
+            }
+
             refusal = $"rpc error: code = ResourceExhausted desc = {MemoryBudget.ShortageText}";
         }
 

@@ -215,7 +215,8 @@ internal sealed class Watcher
                 slot.NoteResponse();
                 if (response.Canceled)
                 {
-                    if (IsCreated && ClusterConnection.NeedsLogin(response.CancelReason, _stream.Caller))
+                    if (IsCreated ? ClusterConnection.NeedsLogin(response.CancelReason, _stream.Caller)
+                        : ClusterConnection.IsStale(response.CancelReason) && _stream.HasBecomeIdle())
                     {
                         _stream.EndForOldToken();
                         return false;
@@ -304,7 +305,7 @@ internal sealed class Watcher
             created.WatchId = Id;
             await _turn.WaitAsync(_ending.Token).ConfigureAwait(false);
             await _stream.Answers.AddAsync(created, maySplit: false, _ending.Token).ConfigureAwait(false);
-            (IsCreated, _header) = (true, response.Header);
+            (IsCreated, _stream.HasWatched, _header) = (true, true, response.Header);
             if (Next == 0)
             {
                 Advance(response, created);
