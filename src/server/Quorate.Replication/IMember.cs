@@ -173,6 +173,10 @@ public interface IMember
 
     Task RemoveMemberAsync(ulong id, CancellationToken cancellation);
 
+    /// <summary>Removes a member, and gives it at most the time <c>notice</c> to send its clients away first.</summary>
+    internal Task RemoveMemberAsync(ulong id, TimeSpan notice, CancellationToken cancellation) =>
+        RemoveMemberAsync(id, cancellation);
+
     Task UpdateMemberAsync(ulong id, IReadOnlyList<string> peerUrls, CancellationToken cancellation);
 
     /// <summary>Promotes a learner to a voter. A follower forwards the request to the leader, with the caller's token.</summary>

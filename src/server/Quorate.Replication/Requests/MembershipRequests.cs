@@ -41,7 +41,7 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
         return new ClusterMember(NewMemberId(urls), urls, "", [], isLearner);
     }
 
-    public async Task RemoveAsync(ulong id, CancellationToken cancellation)
+    public async Task RemoveAsync(ulong id, TimeSpan notice, CancellationToken cancellation)
     {
         if (await _check.CheckRemoveAsync(id, cancellation).ConfigureAwait(false) is { } refusal)
         {
@@ -50,7 +50,7 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
 
         try
         {
-            await RemovalNotice.AroundAsync(local, id,
+            await RemovalNotice.AroundAsync(local, id, notice,
                 () => proposer.ProposeChangeAsync(ConfChangeType.RemoveNode, id, default, cancellation)).ConfigureAwait(false);
         }
         catch (EtcdException) when (id == local.Id && local.Lifetime.IsRemovalKnownToMajority)

@@ -12,13 +12,16 @@ namespace Quorate.Replication.Requests;
 internal static class RemovalNotice
 {
     /// <summary>Announces a removal, makes it, and withdraws the notice if it fails.</summary>
-    public static async Task AroundAsync(MemberContext local, ulong id, Func<Task> remove)
+    /// <param name="patience">How long to wait for the member at most. The transport has a limit of its own.</param>
+    public static async Task AroundAsync(MemberContext local, ulong id, TimeSpan patience, Func<Task> remove)
     {
         // The clients of the last voter have nowhere to go, and without a leader the removal is unlikely to succeed.
         ClusterView view = local.Cluster;
         ClusterMember? member = local.LeaderId != 0 && local.IsConnected(id) && view.Voters.Any(voter => voter.Id != id)
             ? view.Members.GetValueOrDefault(id) : null;
-        await SendAsync(isWithdrawn: false).ConfigureAwait(false);
+        Task notice = SendAsync(isWithdrawn: false);
+        local.Supervisor.Observe("removal", notice);
+        await notice.WaitAsync(patience, local.Options.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         try
         {
             await remove().ConfigureAwait(false);

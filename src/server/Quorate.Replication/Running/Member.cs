@@ -269,7 +269,10 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
         _parts.MembershipRequests.AddAsync(peerUrls, isLearner, cancellation);
 
     public Task RemoveMemberAsync(ulong id, CancellationToken cancellation) =>
-        _parts.MembershipRequests.RemoveAsync(id, cancellation);
+        _parts.MembershipRequests.RemoveAsync(id, Timeout.InfiniteTimeSpan, cancellation);
+
+    Task IMember.RemoveMemberAsync(ulong id, TimeSpan notice, CancellationToken cancellation) =>
+        _parts.MembershipRequests.RemoveAsync(id, notice, cancellation);
 
     public Task UpdateMemberAsync(ulong id, IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
         _parts.MembershipRequests.UpdateAsync(id, peerUrls, cancellation);

@@ -13,7 +13,7 @@ internal sealed class SeatChangeProposer(MemberContext local, Proposer proposer)
 {
     public async Task RemoveAsync(ClusterView view, ClusterMember member, string reason, Func<bool> holds)
     {
-        await RemovalNotice.AroundAsync(local, member.Id,
+        await RemovalNotice.AroundAsync(local, member.Id, Timeout.InfiniteTimeSpan,
             () => ProposeAsync(view, ConfChangeType.RemoveNode, member.Id, default, holds)).ConfigureAwait(false);
         local.Changes.Record("MemberRemove", $"removed {member.Label}, because {reason}");
     }

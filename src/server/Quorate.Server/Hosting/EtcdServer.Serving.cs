@@ -8,6 +8,7 @@ using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
 using Quorate.Server.Api;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Endpoints;
 using Quorate.Server.Hosting.Certificates;
 using Quorate.Server.Hosting.Joining;
@@ -81,6 +82,11 @@ public sealed partial class EtcdServer
         }
 
         await waiting.HandOverAsync().ConfigureAwait(false);
+        if (_member is { IsLearner: true, IsRestart: false, Options.StaysLearner: false })
+        {
+            _services.Promotion = new PromotionWait(_member, _member.Options.Time);
+        }
+
         await serveClients().ConfigureAwait(false);
         _clientSide.Reopen = () =>
         {

@@ -20,7 +20,7 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
 
     /// <summary>
     /// Refuses a call that this member cannot serve in its present state: it has diverged, is a learner, or lacks the leader that
-    /// the caller requires. Range, Put, DeleteRange and Txn bypass <c>RunAsync</c> for speed and call only this method, because
+    /// the caller requires. Range, Put, DeleteRange and Txn bypass <c>RunAsync</c> for speed and make only this check, because
     /// <c>KvService</c> identifies their callers itself.
     /// </summary>
     public void CheckMember(object? request, ServerCallContext call)
@@ -30,7 +30,7 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
             _member.Divergence.ThrowIfFound();
         }
 
-        if (_member.IsLearner && (!_method.OnLearners || request is RangeRequest { Serializable: false }))
+        if (_member.IsLearner && NeedsVoter(request))
         {
             throw services.AsOfVersion(EtcdErrors.NotSupportedForLearner);
         }
@@ -39,6 +39,22 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
         {
             throw EtcdErrors.NoLeader;
         }
+    }
+
+    /// <summary>
+    /// Like <see cref="CheckMember"/>, after any <see cref="PromotionWait"/>. An operator's calls do not wait, because the
+    /// promotion may depend on them.
+    /// </summary>
+    public Task CheckMemberAsync(object? request, ServerCallContext call)
+    {
+        if (services.Promotion is { IsOver: false } promotion && NeedsVoter(request)
+            && _method is { Effect: not RpcEffect.Admin, Inspects: false })
+        {
+            return CheckLaterAsync(promotion, request, call);
+        }
+
+        CheckMember(request, call);
+        return Task.CompletedTask;
     }
 
     /// <summary>Runs a unary call. If it is traced, this also creates the span of its request.</summary>
@@ -114,9 +130,17 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
         return error is null ? Task.CompletedTask : Task.FromException(ErrorTranslation.Translate(_method, error, call));
     }
 
+    private bool NeedsVoter(object? request) => !_method.OnLearners || request is RangeRequest { Serializable: false };
+
+    private async Task CheckLaterAsync(PromotionWait promotion, object? request, ServerCallContext call)
+    {
+        await promotion.WaitAsync(call, services.Stopping).ConfigureAwait(false);
+        CheckMember(request, call);
+    }
+
     private async ValueTask AdmitAsync(object? request, ServerCallContext call)
     {
-        CheckMember(request, call);
+        await CheckMemberAsync(request, call).ConfigureAwait(false);
         if (_method.CatchesUp)
         {
             await services.ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);

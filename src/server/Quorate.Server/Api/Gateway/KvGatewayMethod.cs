@@ -28,7 +28,7 @@ internal sealed class KvGatewayMethod<TRequest, TResponse>(
         TRequest request = await ReadRequestAsync(http, call, limits);
         try
         {
-            rules.CheckMember(request, call);
+            await rules.CheckMemberAsync(request, call);
             object result = await await service.Begin(request, call);
             using var lazy = result as LazyResponse;
             if (lazy is null)

@@ -19,7 +19,7 @@ internal sealed class KvCallRunner(KvService service, CheckedCallRunner rules, C
         try
         {
             call.ThrowIfCancelled();
-            rules.CheckMember(request, call);
+            await rules.CheckMemberAsync(request, call).ConfigureAwait(false);
             call.RespondsQuickly = call.Span is null;
             using (Activity? span = call.Span is null ? null : RequestSpans.Begin(request))
             {

@@ -28,7 +28,8 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
     public override async Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, ServerCallContext context)
     {
         (context as ClientCall)?.AwaitsOtherCalls = request.ID == services.Member.Id;
-        await services.Member.RemoveMemberAsync(request.ID, context.CancellationToken).ConfigureAwait(false);
+        await services.Member.RemoveMemberAsync(request.ID, CallMetadata.TimeLeft(context) / 3, context.CancellationToken)
+            .ConfigureAwait(false);
         var response = new MemberRemoveResponse { Header = services.Header(0) };
 
         // A member that has learned of its own removal from its peers has not applied it, and still lists itself.
