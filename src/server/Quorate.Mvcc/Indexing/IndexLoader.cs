@@ -10,6 +10,8 @@ namespace Quorate.Mvcc.Indexing;
 /// <param name="stored">An index from an earlier start. All added rows must be newer than its revision.</param>
 internal sealed class IndexLoader(StoredIndexReader? stored = null) : IDisposable
 {
+    private const int MaxReusedRevisions = 4096;
+
     private ISortedKeyReader _earlier = (ISortedKeyReader?)stored ?? new MergedKeyReader([], []);
     private RowsByKeySorter _rows = new();
 
@@ -65,6 +67,9 @@ internal sealed class IndexLoader(StoredIndexReader? stored = null) : IDisposabl
         for (bool hasEarlier = _earlier.MoveNext(), hasRow = _rows.MoveNext(); hasEarlier || hasRow;)
         {
             int order = hasEarlier && hasRow ? _earlier.Key.SequenceCompareTo(_rows.Key) : hasRow.CompareTo(hasEarlier);
+
+            // The memory has room for only one copy of a long history, so do not keep that of an earlier key.
+            revisions = revisions.Capacity > MaxReusedRevisions ? [] : revisions;
             revisions.Clear();
             if (order == 0)
             {

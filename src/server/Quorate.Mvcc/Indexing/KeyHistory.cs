@@ -14,7 +14,7 @@ internal sealed class KeyHistory(byte[] key)
     /// The fixed memory overhead of a history in bytes: the object itself with the headers of its two arrays, its share of the
     /// tree and of a copy of the tree, and its entries in a <see cref="TombstoneList"/> once it is deleted.
     /// </summary>
-    private const int BaseSize = 210;
+    public const int BaseSize = 210;
 
     private Revision _first;
     private Revision[]? _later;
@@ -101,8 +101,9 @@ internal sealed class KeyHistory(byte[] key)
             if (_later is null || count > _later.Length)
             {
                 // A deletion is accepted even when memory is full. So the array grows by only one element for a tombstone, which
-                // Size has counted in advance.
-                var larger = new Revision[count < 4 || revision.IsTombstone ? count : count + 4 + (count / 4)];
+                // Size has counted in advance. A long array grows in small steps, because it may be most of the member's data.
+                int step = 4 + Math.Max(Math.Min(count / 4, 1024), count / 32);
+                var larger = new Revision[count < 4 || revision.IsTombstone ? count : count + step];
                 _later?.CopyTo(larger, 0);
                 Volatile.Write(ref _later, larger);
             }

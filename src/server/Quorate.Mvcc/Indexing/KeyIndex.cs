@@ -67,10 +67,13 @@ internal sealed class KeyIndex
     public KeyIndexView Working => new(_tree.Root, _packed, 0);
 
     /// <summary>
-    /// The memory in bytes that the index needs. It includes room to delete all keys, and for the two copies of one history that
-    /// growing, storing or loading it can make. Any thread may read it.
+    /// The memory in bytes that the index needs. It includes room to delete all keys, and for the copy of one history that
+    /// growing, compacting or loading it makes. Any thread may read it.
     /// </summary>
-    public long Bytes => _runBytes + HistoryBytes + (2 * _largest);
+    public long Bytes => _runBytes + HistoryBytes + _largest;
+
+    /// <summary>An estimate of the bytes that packing all histories would save. Any thread may read it.</summary>
+    public long PackableBytes => HistoryCount * KeyHistory.BaseSize;
 
     public long HistoryBytes { get; private set; }
 

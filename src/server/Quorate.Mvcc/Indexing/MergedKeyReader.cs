@@ -8,10 +8,11 @@ namespace Quorate.Mvcc.Indexing;
 internal sealed class MergedKeyReader(Queue<PackedKeyRun> runs, Queue<KeyHistory> histories) : ISortedKeyReader
 {
     private byte[] _key = [];
+    private int _keyLength;
     private int _nextInRun;
     private FoundKey _current;
 
-    public ReadOnlySpan<byte> Key => _key.AsSpan(0, _current.KeyLength);
+    public ReadOnlySpan<byte> Key => _key.AsSpan(0, _keyLength);
 
     /// <summary>
     /// The memory in bytes of all runs and histories when this reader was created. It does not fall as they are read.
@@ -45,6 +46,7 @@ internal sealed class MergedKeyReader(Queue<PackedKeyRun> runs, Queue<KeyHistory
     public (long Created, long Version, long? Lease) Read(List<Revision> revisions)
     {
         _current.CopyRevisions(long.MaxValue, revisions, out long created, out long version);
+        _current = default; // A long history must be gone before the loader copies the list.
         return (created, version, null);
     }
 
@@ -53,7 +55,7 @@ internal sealed class MergedKeyReader(Queue<PackedKeyRun> runs, Queue<KeyHistory
 
     private void MoveTo(FoundKey entry)
     {
-        _current = entry;
+        (_current, _keyLength) = (entry, entry.KeyLength);
         _key = entry.KeyLength > _key.Length ? new byte[entry.KeyLength] : _key;
         entry.CopyKey(_key);
     }

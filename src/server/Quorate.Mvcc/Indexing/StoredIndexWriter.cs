@@ -19,7 +19,6 @@ internal sealed class StoredIndexWriter : IDisposable
     private readonly long _revision;
     private readonly Func<ReadOnlySpan<byte>, long> _leaseOf;
     private readonly IEnumerator<FoundKey> _entries;
-    private readonly List<Revision> _revisions = [];
     private byte[] _block = new byte[BlockSize + (BlockSize / 4)];
     private byte[] _key = new byte[256];
     private byte[] _previousKey = new byte[256];
@@ -95,9 +94,13 @@ internal sealed class StoredIndexWriter : IDisposable
 
     private void Add(in FoundKey entry)
     {
-        _revisions.Clear();
-        entry.CopyRevisions(_revision, _revisions, out long created, out long version);
-        if (_revisions.Count == 0)
+        int count = 0;
+        while (entry.RevisionAt(count)?.Main <= _revision)
+        {
+            count++;
+        }
+
+        if (count == 0)
         {
             // The key has no revision up to that of the file: it was created later, or a compaction has removed the older ones.
             // Leave it out. A start finds its later changes in the rows after the file's revision.
@@ -119,9 +122,11 @@ internal sealed class StoredIndexWriter : IDisposable
         Number((ulong)(size - shared));
         key[shared..].CopyTo(_block.AsSpan(_length));
         _length += size - shared;
-        Number(((ulong)_revisions.Count * 2) + (lease != 0 ? 1UL : 0));
-        foreach (Revision revision in _revisions)
+        Number(((ulong)count * 2) + (lease != 0 ? 1UL : 0));
+        Revision revision = default;
+        for (int position = 0; position < count; position++)
         {
+            revision = entry.RevisionAt(position)!.Value;
             Reserve(32);
             Number(StoredIndexFormat.ZigZag(revision.Main - _previousMain));
             Number(((ulong)revision.Sub * 2) + (revision.IsTombstone ? 1UL : 0));
@@ -129,10 +134,10 @@ internal sealed class StoredIndexWriter : IDisposable
         }
 
         Reserve(32);
-        if (!_revisions[^1].IsTombstone)
+        if (!revision.IsTombstone)
         {
-            Number(StoredIndexFormat.ZigZag(_previousMain - created));
-            Number((ulong)version);
+            Number(StoredIndexFormat.ZigZag(_previousMain - entry.Created));
+            Number((ulong)entry.Version);
         }
 
         if (lease != 0)
