@@ -66,6 +66,9 @@ internal sealed class HistorySizeScan
     /// <summary>The total size in bytes of the revisions that were counted so far.</summary>
     public long Bytes { get; private set; }
 
+    /// <summary>An estimate of the bytes of memory that compacting the revisions counted so far would free.</summary>
+    public long HistoryMemory { get; private set; }
+
     /// <summary>Returns the size with which one revision of a key counts. A deletion has an empty value.</summary>
     public static long SizeOf(int keyLength, int valueLength) =>
         SpaceTotals.OfRevision(keyLength, valueLength, isLive: true).Bytes;
@@ -114,6 +117,7 @@ internal sealed class HistorySizeScan
         if (_key is { } counted && _keySize.Bytes > 0)
         {
             Tally?.Add(counted.Key, _keySize);
+            HistoryMemory += counted.FreedBy(_keySize.HistoryRevisions, isDeleted: _live is null);
         }
 
         _keySize = default;

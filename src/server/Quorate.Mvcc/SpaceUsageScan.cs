@@ -63,6 +63,7 @@ internal sealed class SpaceUsageScan
         SpaceResponse response = _tally.Finish();
         response.Header = new ResponseHeader { Revision = _scan.Revision };
         response.Approximate = _scan.SawCompaction;
+        response.HistoryMemory = _scan.HistoryMemory;
         response.DbSizeInUse = backend.SizeInUse;
         response.DbSize = backend.Size;
         return response;

@@ -116,6 +116,7 @@ public sealed class MemberCommandTests : IAsyncLifetime
         (int code, string output, _) = await RunAsync("member status -w table");
         Assert.Equal(7, code);
         Assert.Contains("If the alarm remains, disarm it: etcdctl alarm disarm\n", output, StringComparison.Ordinal);
+        Assert.Matches(@"Kubernetes cannot compact.*: etcdctl compact \d+ --physical", output);
 
         AddNamed();
         _status.Leader = 0;

@@ -36,17 +36,19 @@ internal static class MemberStatusCommand
 
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         ClusterVerdict verdict = await client.GetVerdictAsync().ConfigureAwait(false);
+        IReadOnlyList<Concern> concerns = await CompactionAdvice.AddAsync(verdict, client).ConfigureAwait(false);
         Printer printer = context.Printer;
         bool isForPeople = context.Format is "simple" or "table";
         if (isForPeople)
         {
-            IEnumerable<string> advice = verdict.Concerns.Select(each => $"{each}").Concat(verdict.Placement.DescribeObstacles());
+            IEnumerable<string> advice = concerns.Select(each => $"{each}").Concat(verdict.Placement.DescribeObstacles());
             string list = string.Concat(advice.Select(each => $"\n- {InvisibleCharEscaper.OneLine(each)}"));
             printer.Line($"The cluster {verdict.Summary}.{list}\n");
         }
 
-        printer.Print(null, () => printer.Write(TableOf(verdict).ToColumns()), json => WriteJson(json, verdict, context.IsHex),
-            () => PrintFields(printer, verdict), () => TableOf(verdict));
+        printer.Print(null, () => printer.Write(TableOf(verdict).ToColumns()),
+            json => WriteJson(json, verdict, concerns, context.IsHex), () => PrintFields(printer, verdict, concerns),
+            () => TableOf(verdict));
         if (isForPeople && verdict.Placement.Describe().ToArray() is [_, ..] sentences)
         {
             printer.Line($"\n{string.Join('\n', sentences.Select(InvisibleCharEscaper.OneLine))}");
@@ -121,7 +123,8 @@ internal static class MemberStatusCommand
             ("LeaderPriority", "leaderPriority", member.Report.LeaderPriority == 0 ? "" : $"{member.Report.LeaderPriority}"),
         }.Where(number => number.Value.Length > 0);
 
-    private static void WriteJson(JsonWriter json, ClusterVerdict verdict, bool isHex) => json.Object(() =>
+    private static void WriteJson(JsonWriter json, ClusterVerdict verdict, IReadOnlyList<Concern> concerns,
+        bool isHex) => json.Object(() =>
     {
         json.Name("summary").Text(verdict.Summary);
         json.Name("failureTolerance").Raw($"{verdict.FailureTolerance}");
@@ -141,7 +144,7 @@ internal static class MemberStatusCommand
             json.OptionalText("quorateVersion", member.QuorateVersion ?? "");
             json.OptionalText("quorateCommit", member.QuorateCommit ?? "");
         }));
-        json.Name("concerns").Array(verdict.Concerns, concern => json.Object(() =>
+        json.Name("concerns").Array(concerns, concern => json.Object(() =>
         {
             json.Name("kind").Text(concern.KindName);
             json.Name("isFault").Raw(concern.IsFault ? "true" : "false");
@@ -185,7 +188,7 @@ internal static class MemberStatusCommand
         }
     }
 
-    private static void PrintFields(Printer printer, ClusterVerdict verdict)
+    private static void PrintFields(Printer printer, ClusterVerdict verdict, IReadOnlyList<Concern> concerns)
     {
         printer.QuotedField("Summary", verdict.Summary);
         printer.Field("FailureTolerance", verdict.FailureTolerance);
@@ -211,7 +214,7 @@ internal static class MemberStatusCommand
             }
         }
 
-        foreach (Concern concern in verdict.Concerns)
+        foreach (Concern concern in concerns)
         {
             printer.Line("");
             printer.QuotedField("Concern", concern.KindName);

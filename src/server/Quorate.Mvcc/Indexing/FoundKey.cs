@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace Quorate.Mvcc.Indexing;
 
 /// <summary>
@@ -38,6 +40,14 @@ internal readonly struct FoundKey
 
     /// <inheritdoc cref="KeyHistory.Version"/>
     public long Version => _history?.Version ?? (IsLive ? _run!.VersionAt(_index) : 0);
+
+    /// <summary>Estimates the memory that a compaction frees if it removes this many revisions, or the whole key.</summary>
+    public long FreedBy(long revisions, bool isDeleted) => (_history, isDeleted) switch
+    {
+        (null, true) => _run!.Size / _run.Count,
+        (null, false) => revisions * sizeof(ulong),
+        _ => (revisions * Unsafe.SizeOf<Revision>()) + (isDeleted ? KeyHistory.BaseSize + KeyLength : 0),
+    };
 
     public static FoundKey At((object Holder, int Index) place) =>
         place.Holder is KeyHistory history ? new FoundKey(history) : new FoundKey((PackedKeyRun)place.Holder, place.Index);
