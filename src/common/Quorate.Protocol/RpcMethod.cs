@@ -120,6 +120,10 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Rig
     /// </summary>
     public bool CatchesUp { get; private init; }
 
+    /// <summary>Whether the method's handler may read the key index itself.</summary>
+    public bool UsesKeys => FullName.Split('/') is [_, "etcdserverpb.KV" or "v3lockpb.Lock" or "v3electionpb.Election", _]
+        or [.., "HashKV" or "SpaceUsage" or "LockList" or "LimitList" or "CallLoad"];
+
     /// <summary>Whether the method is a stream that may last for days.</summary>
     public bool IsLongLivedStream { get; private init; }
 

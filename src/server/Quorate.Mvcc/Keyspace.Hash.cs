@@ -52,6 +52,7 @@ public sealed partial class Keyspace
 
     internal async Task<KeyHash> HashAsync(long revision, Func<ValueTask> afterStep)
     {
+        await Loaded.ConfigureAwait(false);
         IndexAndRowsView reading = BeginRead();
         using var read = new MovableReadHold(OldStates, reading.View) { Holder = "hash", IsScanning = true };
         long current = reading.Revision;

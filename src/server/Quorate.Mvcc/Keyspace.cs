@@ -58,6 +58,14 @@ public sealed partial class Keyspace
     /// </summary>
     internal bool IsLoading => State.IsEnding;
 
+    /// <summary>Completes when <see cref="IsLoading"/> ends. Await it before a read, which would block its thread.</summary>
+    internal Task Loaded => State.Succeeded;
+
+    internal IndexPacker Packer => State.Packer;
+
+    /// <inheritdoc cref="KeyIndex.PackableBytes"/>
+    internal long PackableBytes => State.Index.PackableBytes;
+
     /// <summary>
     /// Tracks the long reads that hold old states of the store, and ends them if they keep too much memory or disk space.
     /// </summary>

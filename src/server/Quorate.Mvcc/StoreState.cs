@@ -67,7 +67,10 @@ internal sealed class StoreState(KeyIndex index)
     /// </summary>
     public bool IsEnding => _successor is not null;
 
-    public void BeginEnding() => _successor ??= new TaskCompletionSource<bool>();
+    /// <summary>Is incomplete while readers have to wait for the next state.</summary>
+    public Task Succeeded => _successor?.Task ?? Task.CompletedTask;
+
+    public void BeginEnding() => _successor ??= new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>
     /// Wakes the readers that wait for the next state. If that state could not be loaded (<paramref name="hasSuccessor"/> is

@@ -129,6 +129,7 @@ internal sealed class CatchUp(CallerWatchFeed feed)
         TimeSpan worked = TimeSpan.Zero;
         while (true)
         {
+            await feed.Hub.Keyspace.Loaded.ConfigureAwait(false);
             await job.TurnAsync();
             if (await StepAsync(job).ConfigureAwait(false) is not (TimeSpan cost, bool wasRefused))
             {

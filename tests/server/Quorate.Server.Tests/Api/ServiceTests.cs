@@ -291,6 +291,31 @@ public sealed class ServiceTests : IAsyncLifetime
         Assert.Equal((2, "election: no leader"), Failure(() => elections.Leader(new LeaderRequest { Name = Bytes("el") })));
     }
 
+    [Fact]
+    public async Task A_read_waits_for_a_snapshot_to_load_without_holding_its_thread()
+    {
+        using var loaded = new ManualResetEventSlim();
+        var loading = new Thread(() => _server.Member.Keyspace.Replace(() => { }, loaded.Wait)) { IsBackground = true };
+        loading.Start();
+        try
+        {
+            await Eventually.HoldsAsync(() => _server.Member.Keyspace.IsLoading);
+            var read = new RangeRequest { Key = Bytes("a"), Serializable = true };
+            Task<RangeResponse>[] reads = [.. Enumerable.Range(0, 32).Select(_ => _server.Keys.RangeAsync(read).ResponseAsync)];
+
+            // A blocked read would also block the calls behind it on its connection.
+            await _maintenance.StatusAsync(new StatusRequest(), deadline: DateTime.UtcNow.AddMinutes(1));
+            Assert.DoesNotContain(reads, each => each.IsCompleted);
+            loaded.Set();
+            await Task.WhenAll(reads);
+        }
+        finally
+        {
+            loaded.Set();
+            loading.Join();
+        }
+    }
+
     private void Alarm(AlarmRequest.Types.AlarmAction action, AlarmType type) =>
         _maintenance.Alarm(new AlarmRequest { Action = action, Alarm = type, MemberID = 7 });
 

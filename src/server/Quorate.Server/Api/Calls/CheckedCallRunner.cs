@@ -18,6 +18,8 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
     private readonly RpcMethod _method = RpcMethod.All[fullName];
     private readonly IMember _member = services.Member;
 
+    private bool AwaitsSnapshot => _member.Keyspace.IsLoading && _method.UsesKeys;
+
     /// <summary>
     /// Refuses a call that this member cannot serve in its present state: it has diverged, is a learner, or lacks the leader that
     /// the caller requires. Range, Put, DeleteRange and Txn bypass <c>RunAsync</c> for speed and make only this check, because
@@ -42,15 +44,13 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
     }
 
     /// <summary>
-    /// Like <see cref="CheckMember"/>, after any <see cref="PromotionWait"/>. An operator's calls do not wait, because the
-    /// promotion may depend on them.
+    /// Like <see cref="CheckMember"/>, after the call has waited for the loading of a snapshot or for a promotion, if necessary.
     /// </summary>
     public Task CheckMemberAsync(object? request, ServerCallContext call)
     {
-        if (services.Promotion is { IsOver: false } promotion && NeedsVoter(request)
-            && _method is { Effect: not RpcEffect.Admin, Inspects: false })
+        if (AwaitsPromotion(request) || AwaitsSnapshot)
         {
-            return CheckLaterAsync(promotion, request, call);
+            return CheckLaterAsync(request, call);
         }
 
         CheckMember(request, call);
@@ -132,9 +132,29 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
 
     private bool NeedsVoter(object? request) => !_method.OnLearners || request is RangeRequest { Serializable: false };
 
-    private async Task CheckLaterAsync(PromotionWait promotion, object? request, ServerCallContext call)
+    /// <summary>An operator's calls do not wait, because the promotion may depend on them.</summary>
+    private bool AwaitsPromotion(object? request) => services.Promotion is { IsOver: false } && NeedsVoter(request)
+        && _method is { Effect: not RpcEffect.Admin, Inspects: false };
+
+    private async Task CheckLaterAsync(object? request, ServerCallContext call)
     {
-        await promotion.WaitAsync(call, services.Stopping).ConfigureAwait(false);
+        if (AwaitsPromotion(request))
+        {
+            await services.Promotion!.WaitAsync(call, services.Stopping).ConfigureAwait(false);
+        }
+
+        try
+        {
+            // Only a serializable read waits without a limit. Other calls time out as they do when the applier is slow.
+            TimeSpan limit =
+                request is RangeRequest { Serializable: true } ? Timeout.InfiniteTimeSpan : _member.Options.RequestTimeout;
+            await _member.Keyspace.Loaded.WaitAsync(limit, call.CancellationToken).ConfigureAwait(false);
+        }
+        catch (TimeoutException)
+        {
+            throw EtcdErrors.TimedOut;
+        }
+
         CheckMember(request, call);
     }
 
