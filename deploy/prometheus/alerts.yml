@@ -253,8 +253,8 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook: docs/operations/runbooks/full-memory.md
-          summary: 'etcd cluster {{ $labels.job }} has little memory left for keys and leases'
-          description: 'Writes are refused when none is left. Compact, delete keys, or give the members more memory.'
+          summary: 'A member of etcd cluster {{ $labels.job }} has little memory left for keys and leases'
+          description: 'When none is left, it stops, or writes are refused. Compact, delete keys, or give it more memory.'
 
       - alert: EtcdDiskLow
         expr: quorate_disk_free_bytes{job="etcd"} < 256 * 1024 * 1024

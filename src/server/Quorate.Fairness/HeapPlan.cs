@@ -3,8 +3,8 @@ namespace Quorate.Fairness;
 /// <summary>
 /// Divides the heap of a member among its parts. Each <see cref="HeapConsumer"/> reports what it holds, and may take a share of
 /// what the parts before it leave free. So the parts together fit, and buffers shrink as the data grows. The data itself (keys,
-/// leases, users and roles) cannot shrink on demand. The limit on the data leaves just enough room for the member to keep
-/// working. This class is thread-safe.
+/// leases, users and roles) cannot shrink on demand. The limit on the data leaves a margin beyond the room that the member needs
+/// to keep working. This class is thread-safe.
 /// </summary>
 /// <remarks>
 /// Sizes are counted and not measured, because the collector's figures include garbage, and the objects of a hosting program.
@@ -31,12 +31,6 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// <summary>The bytes of heap that an idle member holds, including the garbage collector's own tables.</summary>
     private const long BaseBytes = 12 * MiB;
 
-    /// <summary>
-    /// How many large entries can be in memory beyond the limits of the parts. Each part may pass its limit by one entry, and the
-    /// buffers for the WAL, peers and snapshots each hold one that no part counts.
-    /// </summary>
-    private const int TransitCopies = 12;
-
     /// <summary>The bytes of its container's memory that a busy process needs in addition to data and clients.</summary>
     private const long ContainerBaseBytes = 48 * MiB;
 
@@ -61,7 +55,6 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     private readonly Func<long>?[] _sizes = new Func<long>?[(int)HeapConsumer.Events + 1];
     private readonly long[] _recentLimits = new long[(int)HeapConsumer.Events + 1];
     private volatile bool _hasAmpleRoom;
-    private volatile int _largestEntry;
 
     public long Heap => heap?.Invoke() ?? ProcessMemory.Heap;
 
@@ -70,16 +63,19 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// container of that size (three quarters of at least 128 MiB), but no more than the real heap. Without a configured size, it
     /// is the real heap.
     /// </summary>
-    public long BufferHeap => memory > 0 ? Math.Min(Heap, Math.Max(memory, 128 * MiB) / 4 * 3) : Heap;
+    public long BufferHeap => memory > 0 ? Math.Min(Heap, HeapOf(memory)) : Heap;
 
     /// <summary>The bytes of keys, leases, users and roles.</summary>
     public long DataBytes => SizeBefore(HeapConsumer.Tokens);
 
     /// <summary>
     /// The bytes of data that this member can hold. Connected clients do not lower this limit: they can move to another member,
-    /// whereas every member must hold all data.
+    /// whereas every member must hold all data. Five eighths of the heap are just over the promised 45 % of a container.
     /// </summary>
-    public long DataLimit => Math.Max(Heap / 12, Usable - WorkingRoom);
+    public long DataLimit => Math.Max(Heap / 12, Math.Min(Heap / 8 * 5, Usable - WorkingRoom));
+
+    /// <summary>The bytes of data beyond which this member would soon run out of memory.</summary>
+    public long DataCapacity => DataLimit + Math.Max(Margin, DataLimit / 10);
 
     /// <summary>
     /// The bytes of a key index that is being loaded. They reduce the room for clients already during the loading, so that the
@@ -129,21 +125,21 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     public Func<long> StreamBytes { get; set; } = () => 0;
 
     /// <summary>
-    /// The lowest <c>DataLimit</c> that another voter has reported, in bytes; <c>long.MaxValue</c> at first. Every voter must
-    /// hold all data, so it limits this member too.
+    /// The bytes of data that a quorum of the running voters can hold. It is <see cref="DataLimit"/> until it is set.
     /// </summary>
-    public long PeerLimit { get; set; } = long.MaxValue;
+    public long QuorumLimit { get => field > 0 ? field : DataLimit; set; }
 
-    /// <summary>The most bytes of data that this member and every other voter can each hold.</summary>
-    public long ClusterLimit => Math.Min(DataLimit, PeerLimit);
+    /// <summary>
+    /// The share that the data takes of its room here or, if that is less, on a quorum. The key index is packed by this figure,
+    /// so that its size is comparable with those of the quorum when that matters.
+    /// </summary>
+    public double Fullness => (double)DataBytes / Math.Min(DataLimit, QuorumLimit);
 
-    /// <summary>The share of <see cref="ClusterLimit"/> that the data takes.</summary>
-    public double Fullness => (double)DataBytes / ClusterLimit;
+    /// <summary>Whether the data has reached <see cref="QuorumLimit"/>.</summary>
+    public bool IsFull => !_hasAmpleRoom && DataBytes >= QuorumLimit;
 
-    public bool IsFull => !_hasAmpleRoom && Fullness >= 1;
-
-    /// <summary>The most bytes of rows for which every voter has room while it applies one log entry.</summary>
-    public long LargestWrite => UsualWrite + (Math.Max(0, ClusterLimit - DataBytes) / WriteCopies);
+    /// <summary>The most bytes of rows for which a quorum has room while it applies one log entry.</summary>
+    public long LargestWrite => UsualWrite + (Math.Max(0, QuorumLimit - DataBytes) / WriteCopies);
 
     /// <summary>
     /// The most bytes of log entries with which the member can still start and apply them. This is more than twice the
@@ -158,11 +154,14 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     public long SortingBytes => Math.Max(Heap / 16, (Heap / 8) - (6 * MiB));
 
     /// <summary>The bytes that the index of a snapshot may take beside the present data and all buffers.</summary>
-    public long RoomForSecondIndex => Math.Min(ClientRoom, DataLimit - DataBytes - TransitBytes
-        - (SizeBefore(HeapConsumer.Events + 1) - SizeBefore(HeapConsumer.Calls)));
+    public long RoomForSecondIndex =>
+        Math.Min(ClientRoom, DataLimit - DataBytes - (SizeBefore(HeapConsumer.Events + 1) - SizeBefore(HeapConsumer.Calls)));
 
-    /// <summary>The bytes that batches and the log leave free for large entries before they grow beyond their minimum.</summary>
-    private long TransitBytes => (long)TransitCopies * _largestEntry;
+    /// <summary>
+    /// The bytes that neither the data nor batches and the log take. They are for what no part counts, such as large entries on
+    /// their way to the WAL and to peers, and the copies that packing makes.
+    /// </summary>
+    private long Margin => Math.Max(0, Usable - WorkingRoom - DataLimit);
 
     /// <summary>
     /// The bytes that all parts may hold together. The garbage collector needs the rest of the heap to work in.
@@ -191,6 +190,9 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
     /// </summary>
     public static long RestOfWatchers(long bytes) => bytes / 2 * 3;
 
+    /// <summary>Returns the heap of a container with this many bytes, or of the smallest one in which a member works.</summary>
+    public static long HeapOf(long container) => Math.Max(container, 128 * MiB) / 4 * 3;
+
     /// <summary>Returns the bytes that must be free below the data's limit for one entry to write rows of this size.</summary>
     public static long RoomToWrite(long bytes) => WriteCopies * Math.Max(0, bytes - UsualWrite);
 
@@ -208,18 +210,13 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
             _recentLimits[(int)part] = CurrentLimitOf(part);
         }
 
-        _hasAmpleRoom = Math.Min(RoomFor(HeapConsumer.Events), ClusterLimit - DataBytes) - LoadingBytes >= AmpleRoom;
+        _hasAmpleRoom = Math.Min(RoomFor(HeapConsumer.Events), QuorumLimit - DataBytes) - LoadingBytes >= AmpleRoom;
         ResizeBudget();
         if (ClientRoom < 0)
         {
             ShedClients();
         }
     }
-
-    /// <summary>
-    /// Records a write to the log. A large entry is forgotten once 16 times its bytes have followed it. One thread may call this.
-    /// </summary>
-    public void NoteEntries(int largest, long bytes) => _largestEntry = (int)Math.Max(largest, _largestEntry - (bytes / 16));
 
     public long SizeOf(HeapConsumer part) => _sizes[(int)part]?.Invoke() ?? 0;
 
@@ -245,8 +242,8 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
         // Half of the bytes of users and roles are a reserve for installing a snapshot. Calls borrow enough of it to list all
         // names, of which each byte counts six times. Neither a backup nor an operator who must delete some could work otherwise.
         HeapConsumer.Calls => (RoomFor(part) / 3 * 2) + (SizeOf(HeapConsumer.Users) / 6),
-        HeapConsumer.Batches => Math.Max(4 * MiB, (RoomFor(part) - TransitBytes) / 2),
-        HeapConsumer.Log => Between(4 * MiB, (RoomFor(part) - TransitBytes) / 3 * 2, Math.Max(BufferHeap / 3, 64 * MiB)),
+        HeapConsumer.Batches => Math.Max(4 * MiB, (RoomFor(part) - Margin) / 2),
+        HeapConsumer.Log => Between(4 * MiB, (RoomFor(part) - Margin) / 3 * 2, Math.Max(BufferHeap / 3, 64 * MiB)),
         HeapConsumer.OldStates or HeapConsumer.Events => Between(2 * MiB, RoomFor(part) / 2, BufferHeap / HistoryDivisor),
         _ => throw new ArgumentOutOfRangeException(nameof(part), "the part has no limit of its own"),
     };

@@ -18,10 +18,11 @@ internal static class ProcessMemory
     private static long s_readAt = Environment.TickCount64;
 
     /// <summary>
-    /// The limit of the managed heap in bytes. By default it is three quarters of a container's memory, or all of the host's. It
-    /// never exceeds what the garbage collector can address.
+    /// The limit of the managed heap in bytes. In a container, the runtime allows three quarters of the memory. On a host it sets
+    /// no limit, but the system and the rest of the process need their quarter there too. The result never exceeds what the
+    /// garbage collector can address.
     /// </summary>
-    public static long Heap => Math.Min(Info.TotalAvailableMemoryBytes, s_addressable);
+    public static long Heap => Math.Min(HeapOf(Info.TotalAvailableMemoryBytes, Info.HighMemoryLoadThresholdBytes), s_addressable);
 
     /// <summary>
     /// The approximate memory of the container or the host, in bytes. It is derived from the runtime's threshold for high memory
@@ -31,6 +32,9 @@ internal static class ProcessMemory
 
     /// <summary>Whether less than a quarter of the heap is free, and less than 128 MiB. Garbage counts as used.</summary>
     public static bool IsShort => Heap - GC.GetTotalMemory(forceFullCollection: false) < Math.Min(Heap / 4, AmpleRoom);
+
+    /// <summary>Without a limit, the runtime reports all memory as available, which lies above its mark for high load.</summary>
+    public static long HeapOf(long available, long highLoad) => available > highLoad ? available / 4 * 3 : available;
 
     private static GCMemoryInfo Info
     {

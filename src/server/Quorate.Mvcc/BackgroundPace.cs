@@ -44,6 +44,9 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
     /// <summary>Whether an operator waits for the job. It then pauses less while writes are few and the disk keeps up.</summary>
     internal bool IsUrgent { get; init; }
 
+    /// <summary>Whether the job frees memory. While that is short, it does not yield to the writes that fill it.</summary>
+    internal bool FreesMemory { get; init; }
+
     /// <summary>Begins a step and returns true, unless the pause still lasts.</summary>
     public bool TryBegin()
     {
@@ -65,7 +68,8 @@ public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
         }
 
         TimeSpan step = time.GetElapsedTime(_began, _ended) - _waited;
-        bool isBusy = _written is { } written && time.GetElapsedTime(written, _ended) < s_quiet;
+        bool isBusy = _written is { } written && time.GetElapsedTime(written, _ended) < s_quiet
+            && !(FreesMemory && keyspace.Packer.IsUrgent);
         long owed = isBusy ? Math.Min((PausePerStep * step.Ticks) - _waited.Ticks, s_quiet.Ticks) : 0;
         owed = IsUrgent && step < s_slowStep ? Math.Min(owed, writes * s_pausePerWrite.Ticks) : owed;
         (_pause, _waited) = (TimeSpan.FromTicks(Math.Max(least.Ticks, owed)), TimeSpan.Zero);

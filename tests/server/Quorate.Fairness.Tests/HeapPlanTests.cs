@@ -25,17 +25,20 @@ public sealed class HeapPlanTests
     }
 
     [Fact]
-    public void Large_entries_take_room_from_the_log_and_a_second_index_until_small_ones_have_followed()
+    public void The_buffers_of_a_full_member_leave_its_margin_free()
     {
-        var plan = new HeapPlan(() => 96 * MiB);
-        Hold(plan, HeapConsumer.Log, 10 * MiB);
+        var plan = new HeapPlan(() => 192 * MiB);
+        Hold(plan, HeapConsumer.Keys, plan.DataLimit);
 
-        plan.NoteEntries(largest: 1 << 20, MiB);
-        Assert.Equal((38, 35), (plan.LimitOf(HeapConsumer.Log) / MiB, plan.RoomForSecondIndex / MiB));
-
-        plan.NoteEntries(largest: 100, 16 * MiB);
-        Assert.Equal((46, 47), (plan.LimitOf(HeapConsumer.Log) / MiB, plan.RoomForSecondIndex / MiB));
+        Assert.Equal((120, 135, 8), (plan.DataLimit / MiB, plan.DataCapacity / MiB, plan.LimitOf(HeapConsumer.Batches) / MiB));
     }
+
+    [Theory]
+    [InlineData(1000, 750)]
+    [InlineData(750, 750)]
+    [InlineData(100, 100)]
+    public void A_host_without_a_limit_counts_like_a_container_of_its_size(long available, long heap) =>
+        Assert.Equal(heap, ProcessMemory.HeapOf(available, highLoad: 900));
 
     [Fact]
     public void Clients_do_not_lower_the_limit_of_the_data_but_lose_their_room_to_it()
@@ -92,7 +95,7 @@ public sealed class HeapPlanTests
 
         Hold(plan, HeapConsumer.Users, plan.DataLimit);
 
-        Assert.True(accounts.Create().CountCalls().TryAdd(100 * MiB));
+        Assert.True(accounts.Create().CountCalls().TryAdd(plan.DataLimit / 6));
     }
 
     [Fact]
@@ -136,12 +139,12 @@ public sealed class HeapPlanTests
     }
 
     [Theory]
-    [InlineData(768, 768, true)]
+    [InlineData(768, 480, true)]
     [InlineData(768, 57, false)]
-    [InlineData(96, 768, false)]
-    public void Growth_may_go_unnoticed_until_the_next_tick_only_if_all_voters_have_ample_room(long heap, long peer, bool isAmple)
+    [InlineData(96, 57, false)]
+    public void Growth_may_go_unnoticed_until_the_next_tick_only_if_a_quorum_has_ample_room(long heap, long peer, bool isAmple)
     {
-        var plan = new HeapPlan(() => heap * MiB) { PeerLimit = peer * MiB };
+        var plan = new HeapPlan(() => heap * MiB) { QuorumLimit = peer * MiB };
         plan.FitClients();
 
         plan.Register(HeapConsumer.Keys, () => plan.DataLimit);

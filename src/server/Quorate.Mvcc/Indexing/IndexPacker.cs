@@ -38,7 +38,7 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
     /// While memory is tight, packing during a write normally copies a run only if that saves a certain share of the run's size.
     /// The required share falls as memory fills up, but never below this value.
     /// </summary>
-    private const double MinSaving = 0.15;
+    private const double MinSaving = 0.05;
 
     /// <summary>Above this <see cref="Fullness"/>, passes are thorough: they also pack keys with several revisions.</summary>
     private const double Tight = 0.5;
@@ -62,6 +62,9 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
 
     private bool _isThorough;
     private int _credit;
+    private byte[] _nextOfFullPass = [];
+    private volatile bool _isPackingFully;
+    private volatile bool _isPacked = true;
 
     /// <summary>
     /// Returns how full memory is, where 1 means that the store has reached its limit. The keyspace reports a higher value than
@@ -83,6 +86,17 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
     /// this compaction has made obsolete.
     /// </summary>
     public long Compacted { get; set; } = -1;
+
+    /// <summary>
+    /// Whether the index is about as small as it can be. That holds after it was loaded or fully packed, and for as long as
+    /// memory stays so short that writes keep it packed. Any thread may read it.
+    /// </summary>
+    public bool IsPacked => _isPacked;
+
+    /// <summary>Whether <see cref="ContinueFullPass"/> has work to do. Any thread may read it.</summary>
+    public bool IsPackingFully => _isPackingFully;
+
+    public bool IsUrgent => Fullness() > Urgent;
 
     public bool IsTight => Fullness() > Tight;
 
@@ -116,7 +130,13 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
         double fullness = Fullness();
         int steps = _credit / (fullness > Urgent ? ChangesPerUrgentStep : ChangesPerStep);
         _credit = steps > 0 ? 0 : _credit;
-        bool hasGrown = index.HistoryBytes - _left.Bytes >= Math.Max(128L * leastHistories, index.Bytes / 64);
+        if (_isPacked && fullness < Urgent - MinSaving)
+        {
+            _isPacked = false;
+        }
+
+        long leastGrowth = Math.Max(fullness > Urgent ? 0 : 128L * leastHistories, index.Bytes / 64);
+        bool hasGrown = index.HistoryBytes - _left.Bytes >= leastGrowth;
         if (_next is null && (fullness > Tight ? hasGrown : index.HistoryCount >= 2 * _left.Count && HasManyHistories))
         {
             (_next, _isThorough) = ([], false);
@@ -132,6 +152,31 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
             {
                 EndPass();
             }
+        }
+    }
+
+    /// <summary>
+    /// Begins a pass that does not depend on writes, if memory is short and the index is not packed. A limit can fall at any
+    /// time, and refused writes would never pack it. Returns whether it has begun. Any thread may call it.
+    /// </summary>
+    public bool BeginFullPassIfDue() => !_isPackingFully && !_isPacked && IsUrgent && (_isPackingFully = true);
+
+    /// <summary>Runs and publishes a step of that pass. The writer calls it between two revisions.</summary>
+    public void ContinueFullPass(long revision)
+    {
+        if (MustPause)
+        {
+            return;
+        }
+
+        bool givesUp = SparesReaders;
+        byte[]? next = givesUp ? null : Step(_nextOfFullPass, MinSaving);
+        index.Publish(revision);
+        _nextOfFullPass = next ?? [];
+        if (next is null)
+        {
+            EndPass();
+            (_isPacked, _isPackingFully) = (!givesUp, false);
         }
     }
 

@@ -204,6 +204,11 @@ internal sealed class Applier : Worker
             }
 
             _isApplying = false;
+            if (_compaction.IsUrgent)
+            {
+                _compaction.StepIfDue();
+            }
+
             _batches.FreezeIfDue();
         }
 

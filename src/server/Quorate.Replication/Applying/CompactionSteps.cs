@@ -29,8 +29,11 @@ internal sealed class CompactionSteps(MemberContext local, ReplicatedState store
     private long _rowsBefore;
     private long? _began;
 
-    /// <summary>Whether there are obsolete rows or revisions to remove. Any thread may read it.</summary>
-    public bool HasWork => _keyspace.CanRemoveCompacted;
+    /// <summary>Whether there are obsolete rows or revisions to remove, or keys to pack. Any thread may read it.</summary>
+    public bool HasWork => _keyspace.CanRemoveCompacted || _keyspace.Packer.IsPackingFully;
+
+    /// <summary>Whether memory is so short that the steps must not wait until no entries are queued.</summary>
+    public bool IsUrgent => (HasWork || _keyspace.IsCompacting) && _keyspace.Packer.IsUrgent;
 
     /// <summary>The time until the next step may run; negative if it is overdue.</summary>
     public TimeSpan DueIn => s_pause - _time.GetElapsedTime(_lastStep);
@@ -45,7 +48,13 @@ internal sealed class CompactionSteps(MemberContext local, ReplicatedState store
 
     public void StepIfDue()
     {
-        if (_began is { } began && HasWork && DueIn <= TimeSpan.Zero)
+        if (_keyspace.Packer.IsPackingFully && DueIn <= TimeSpan.Zero)
+        {
+            _keyspace.Packer.ContinueFullPass(_keyspace.Revision);
+            _lastStep = _keyspace.CanRemoveCompacted ? _lastStep : _time.GetTimestamp();
+        }
+
+        if (_began is { } began && _keyspace.CanRemoveCompacted && DueIn <= TimeSpan.Zero)
         {
             long? finished = _keyspace.RemoveCompacted(KeysCompacted);
             _lastStep = _time.GetTimestamp();

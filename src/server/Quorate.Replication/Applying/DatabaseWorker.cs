@@ -67,7 +67,7 @@ internal sealed class DatabaseWorker : Worker
         _backend = backend;
         _keyspace = keyspace;
         _steps = new BackgroundPace(keyspace, options.Time);
-        _compactionSteps = new BackgroundPace(keyspace, options.Time);
+        _compactionSteps = new BackgroundPace(keyspace, options.Time) { FreesMemory = true };
         _defragmentationSteps = new BackgroundPace(keyspace, options.Time) { IsUrgent = true };
         _snapshots = snapshots;
         _options = options;

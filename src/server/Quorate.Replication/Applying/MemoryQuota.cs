@@ -1,5 +1,6 @@
 using Quorate.Auth;
 using Quorate.Fairness;
+using Quorate.Mvcc;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Membership;
@@ -8,11 +9,11 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Applying;
 
 /// <summary>
-/// Refuses requests that add data while this member's memory is full, or while the NOSPACE alarm for a full memory is raised.
+/// Refuses requests that add data while the memory of a quorum is full, or while the NOSPACE alarm for a full memory is raised.
 /// That must happen before they enter the log: all members would otherwise run out of memory together while they apply them, and
 /// again at every start. It is thread-safe.
 /// </summary>
-internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore auth)
+internal sealed class MemoryQuota(HeapPlan heap, Keyspace keyspace, AlarmStore alarms, AuthStore auth)
 {
     /// <summary>The beginning of the names of the roles that store the limits of tenants.</summary>
     public const string LimitMarker = AuthStore.SettingPrefix + "limit:";
@@ -39,7 +40,13 @@ internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore au
         request is not { AuthUserAdd: null, AuthUserGrantRole: null, AuthRoleAdd: null, AuthRoleGrantPermission: null }
         || request.AuthUserChangePassword?.HashedPassword.Length > HashLength;
 
-    public bool Refuses(InternalRaftRequest request) => (alarms.HasNoMemory || heap.IsFull) && AddsData(request);
+    /// <summary>
+    /// Whether a quorum seems to have no room. An index that is not packed yet says nothing about the size of the others', so it
+    /// counts only if this member has no room left itself.
+    /// </summary>
+    public bool IsFull => heap.IsFull && (keyspace.Packer.IsPacked || heap.DataBytes >= heap.DataLimit);
+
+    public bool Refuses(InternalRaftRequest request) => (alarms.HasNoMemory || IsFull) && AddsData(request);
 
     /// <summary>
     /// Counts a request that <see cref="AddsToAccounts"/> until the result is disposed. It throws if the requests that are
@@ -50,7 +57,7 @@ internal sealed class MemoryQuota(HeapPlan heap, AlarmStore alarms, AuthStore au
     {
         long bytes = AuthMemoryEstimate.MostPerByte * request.CalculateSize();
         var claim = new PendingChange(this, bytes);
-        if (heap.DataBytes + Interlocked.Add(ref _claimed, bytes) - bytes >= heap.ClusterLimit && AddsData(request))
+        if (heap.DataBytes + Interlocked.Add(ref _claimed, bytes) - bytes >= heap.QuorumLimit && AddsData(request))
         {
             claim.Dispose();
             throw EtcdErrors.NoSpace.With(Advice);

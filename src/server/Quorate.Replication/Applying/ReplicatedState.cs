@@ -54,7 +54,7 @@ internal sealed class ReplicatedState
             CheckedParts = options.CheckedParts,
         };
         cluster.Changed += (_, after) => Leases.StoresCheckpoints = StoresCheckpoints(after);
-        MemoryQuota = new MemoryQuota(heap, Alarms, Auth);
+        MemoryQuota = new MemoryQuota(heap, Keyspace, Alarms, Auth);
         heap.Register(HeapConsumer.Leases, () => Leases.Bytes);
         heap.Register(HeapConsumer.Users, () => Auth.Bytes);
         heap.Register(HeapConsumer.Tokens, () => Auth.TokenBytes);

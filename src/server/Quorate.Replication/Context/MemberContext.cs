@@ -1,5 +1,6 @@
 using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
 using Quorate.Replication.Health;
 using Quorate.Replication.Membership;
@@ -42,6 +43,9 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
 
     /// <inheritdoc cref="IMember.ObserveExpiries"/>
     public Action<LeaseRevokeRequest, LeaseRevokeResponse>? LeaseExpired { get; set; }
+
+    /// <summary>Returns this member's report about itself, without its stalls.</summary>
+    public Func<ContactListResponse> Report { get; set; } = () => new();
 
     /// <summary>Null until a server serves this member's clients.</summary>
     public IClientPorts? ClientPorts { get; set; }

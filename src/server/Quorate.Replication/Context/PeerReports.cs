@@ -16,7 +16,6 @@ internal sealed class PeerReports
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(5);
 
     private volatile Dictionary<ulong, Entry> _entries = [];
-    private volatile Tuple<ulong, long> _smallestVoter = new(0, long.MaxValue);
     private Progress? _latest;
 
     /// <summary>
@@ -31,13 +30,6 @@ internal sealed class PeerReports
     /// </summary>
     public bool HasFault => _entries.Values.Any(each => each.Condition is not null
         || each.Response?.Report?.Findings.Any(finding => Concern.From(finding).IsFault) == true);
-
-    /// <summary>
-    /// The id of the other voter whose memory holds the least data, and that limit in bytes. For a voter that does not respond,
-    /// its last reported limit counts. If no other voter has reported one, the limit is <see cref="long.MaxValue"/> and the id
-    /// means nothing.
-    /// </summary>
-    public (ulong Id, long DataLimit) SmallestVoter => _smallestVoter.ToValueTuple();
 
     /// <summary>
     /// Returns a peer's report about itself from the last poll; null if it did not respond to that poll, or runs Go etcd or a
@@ -72,17 +64,8 @@ internal sealed class PeerReports
         // Judge members as behind or isolated only if the leader has stayed the same, because an election delays all of them.
         bool isSteady = leader != 0 && _due?.Leader == leader;
         _entries = local.Cluster.Sorted.ToDictionary(member => member.Id,
-            member => new Entry(told.GetValueOrDefault(member.Id), Judge(member.Id), DataLimitOf(member.Id),
+            member => new Entry(told.GetValueOrDefault(member.Id), Judge(member.Id),
                 told.GetValueOrDefault(member.Id)?.Report?.Zone ?? LastZoneOf(member.Id)));
-        _smallestVoter = local.Cluster.Voters.Select(voter => Tuple.Create(voter.Id, DataLimitOf(voter.Id)))
-            .MinBy(voter => voter.Item2) ?? _smallestVoter;
-
-        long DataLimitOf(ulong id) => told.GetValueOrDefault(id) switch
-        {
-            null => _entries.GetValueOrDefault(id)?.DataLimit ?? long.MaxValue,
-            { Report.DataLimit: > 0 and long limit } => limit,
-            _ => long.MaxValue,
-        };
 
         ulong? AppliedBy(ulong id) => id == local.Id ? local.AppliedIndex : told.GetValueOrDefault(id)?.AppliedIndex;
 
@@ -98,7 +81,7 @@ internal sealed class PeerReports
         };
     }
 
-    private sealed record Entry(RemoteCluster? Response, MemberCondition? Condition, long DataLimit, string Zone);
+    private sealed record Entry(RemoteCluster? Response, MemberCondition? Condition, string Zone);
 
     private sealed record Progress(long Timestamp, ulong Leader, ulong Applied);
 }

@@ -69,9 +69,6 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
 
     public SlowDiskCheck? DiskCheck { get; init; }
 
-    /// <summary>Is told the sizes of the entries, so that it keeps room for the copies of large ones.</summary>
-    public Fairness.HeapPlan? Heap { get; init; }
-
     /// <summary>
     /// Queues an append. If it only raises the commit index and no message waits for it, the writer is not woken: the append is
     /// written together with the next one, or at the next tick.
@@ -185,14 +182,11 @@ internal sealed class WalWriter(WriteAheadLog log, SnapshotFiles snapshots, IPee
     private void Write(HardState? state, IReadOnlyList<Entry> entries)
     {
         long start = time.GetTimestamp(), bytes = 0;
-        int largest = 0;
         for (int index = 0; index < entries.Count; index++)
         {
-            int size = entries[index].Data.Length;
-            (bytes, largest) = (bytes + size, Math.Max(largest, size));
+            bytes += entries[index].Data.Length;
         }
 
-        Heap?.NoteEntries(largest, bytes);
         Track(state, entries);
         DiskCheck?.Writing(bytes, start);
         log.Append(state, entries);

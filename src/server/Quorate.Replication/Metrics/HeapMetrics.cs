@@ -13,9 +13,15 @@ internal static class HeapMetrics
         registry.Gauges("quorate_memory_used_bytes", "Memory that each part of this member holds, as it counts it.", ["part"],
             () => Enum.GetValues<HeapConsumer>().Select(part =>
                 (new[] { JsonNamingPolicy.SnakeCaseLower.ConvertName(part.ToString()) }, (double)heap.SizeOf(part))));
-        registry.Gauge("quorate_memory_data_limit_bytes", "Memory that keys, leases and users may take on the smallest voter.",
-            () => heap.ClusterLimit);
-        registry.Gauge("quorate_memory_headroom_bytes", "What is left of that memory. Writes are refused at 0.",
-            () => Math.Max(0, heap.ClusterLimit - heap.DataBytes));
+        registry.Gauge("quorate_memory_data_limit_bytes", "Memory that keys, leases and users may take on this member.",
+            () => heap.DataLimit);
+        registry.Gauge("quorate_memory_headroom_bytes", "What is left of that memory. Writes need some on a quorum.",
+            () => Math.Max(0, heap.DataLimit - heap.DataBytes));
+        registry.Gauge("quorate_memory_heap_bytes", "The measured heap of the process, including garbage.",
+            () => GC.GetTotalMemory(forceFullCollection: false));
+        registry.Gauge("quorate_memory_heap_committed_bytes", "Memory that the heap occupied after the last garbage collection.",
+            () => GC.GetGCMemoryInfo().TotalCommittedBytes);
+        registry.Counter("quorate_gc_pause_seconds_total", "Time for which garbage collections have paused the process.",
+            () => GC.GetTotalPauseDuration().TotalSeconds);
     }
 }

@@ -6,7 +6,7 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Requests;
 
 /// <summary>
-/// Keeps large writes apart while the data nearly fills a voter's memory. Each stage of a write accepts one entry even if that
+/// Keeps large writes apart while the data nearly fills a quorum's memory. Each stage of a write accepts one entry even if that
 /// exceeds its limit: the call, a peer's stream, the log, the batch and the watchers' queues. A series of large writes occupies
 /// all stages at once. This class is thread-safe.
 /// </summary>
@@ -40,7 +40,7 @@ internal sealed class LargeWriteThrottle(HeapPlan heap, TimeProvider time)
     private (long At, TimeSpan Pause) _last = (time.GetTimestamp(), TimeSpan.Zero);
     private volatile bool _isWriting;
 
-    /// <summary>Whether every voter has room for throttled writes of this many bytes.</summary>
+    /// <summary>Whether a quorum has room for throttled writes of this many bytes.</summary>
     public bool Fits(long size, int peers) => HasRoom(s_oneEach, size, peers);
 
     /// <summary>Whether a write of this many bytes must go through <see cref="ProposeAsync"/>.</summary>
@@ -98,7 +98,7 @@ internal sealed class LargeWriteThrottle(HeapPlan heap, TimeProvider time)
 
     private bool HasRoom(Demand demand, long size, int peers)
     {
-        long limit = heap.ClusterLimit, excess = size - Math.Max(demand.FreeSize, limit / demand.LimitDivisor);
+        long limit = heap.QuorumLimit, excess = size - Math.Max(demand.FreeSize, limit / demand.LimitDivisor);
         return excess * (demand.Copies + (demand.CopiesPerPeer * peers)) <= Math.Max(0, limit - heap.DataBytes);
     }
 

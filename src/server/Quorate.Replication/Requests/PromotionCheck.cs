@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
@@ -141,15 +142,38 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
             await options.Time.PauseAsync(options.HeartbeatInterval / 10, cancellation).ConfigureAwait(false);
         }
 
-        if (await local.AskAsync(learner, cancellation).ConfigureAwait(false) is { IsOurs: false })
+        PeerAnswer answer = await local.AskAsync(learner, cancellation).ConfigureAwait(false);
+        if (!answer.IsOurs)
         {
             return NotReady($"{learner.Label} does not respond: start it, or remove it with "
                 + $"`etcdctl member remove {learner.HexId}`");
         }
 
+        if (FindLackOfRoom(answer.Cluster!.Report) is { Length: > 0 } obstacle)
+        {
+            return NotReady($"{learner.Label} cannot hold the data: {obstacle}");
+        }
+
         return hasCaughtUp ? null : NotReady($"{learner.Label} does not keep up with the leader: look at its disk and network");
 
         bool HasCaughtUp(RaftNode node) => node.Status().Progress.GetValueOrDefault(learner.Id).Match >= committed;
+    }
+
+    /// <summary>Compares the data with the learner's limits. Go etcd and 0.5.0 report none, and pass.</summary>
+    private string FindLackOfRoom(ContactListResponse? learner)
+    {
+        if (learner is not { DataLimit: > 0 })
+        {
+            return "";
+        }
+
+        // The peers' reports may be seconds old, so only their limits count. A learner that is starting lacks part of the data.
+        ContactListResponse own = local.Report(), sizes = learner.IsStarting ? own : learner;
+        IEnumerable<ContactListResponse> voters = local.Cluster.Voters.Select(voter => local.PeerReports.ReportOf(voter.Id))
+            .OfType<ContactListResponse>().Where(voter => voter.DataLimit > 0).Append(own)
+            .Select(voter => new ContactListResponse(sizes) { Quota = voter.Quota, DataLimit = voter.DataLimit });
+        return HostCapacityCheck.Of(learner.Quota > 0 ? learner.Quota : long.MaxValue, freeSpace: long.MaxValue,
+            learner.DataLimit, voters).Obstacle;
     }
 
     /// <summary>

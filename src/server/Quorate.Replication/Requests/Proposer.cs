@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Fairness;
 using Quorate.Protocol;
@@ -13,8 +12,8 @@ using Quorate.Server.Replication;
 namespace Quorate.Replication.Requests;
 
 /// <summary>
-/// Turns requests into log entries and queues them for the member loop, unless the member is far behind or stopping. Any thread
-/// may use it.
+/// Turns requests into log entries and queues them for the member loop, unless one of the <see cref="WriteRefusals"/> applies.
+/// Any thread may use it.
 /// </summary>
 internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmissionCheck rules, ReadBarrier reads,
     ReplicatedState stores)
@@ -22,11 +21,12 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;
     private readonly MemberLogger _log = local.Log;
-    private readonly MemberState _state = local.State;
     private readonly MemberLifetime _lifetime = local.Lifetime;
     private readonly ProposalTable _table = local.Queues.Proposals;
     private readonly Inbox _inbox = local.Inbox;
     private readonly LargeWriteThrottle _largeWrites = new(local.Options.Heap, local.Options.Time);
+
+    private WriteRefusals Refusals => field ??= new(local, stores, rules, reads, _largeWrites);
 
     private int Peers => local.Cluster.Members.Count - 1;
 
@@ -96,8 +96,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
     private async ValueTask<object> ProposeIfAllowedAsync(InternalRaftRequest request, IQueuedCall? call,
         CancellationToken cancellation)
     {
-        Exception? refusal = await rules.CheckAsync(request, reads.WaitAsync, cancellation).ConfigureAwait(false);
-        using IDisposable? space = refusal is null ? await rules.ClaimSpaceAsync(request).ConfigureAwait(false) : throw refusal;
+        using IDisposable? space = await Refusals.CheckEffectsAsync(request, cancellation).ConfigureAwait(false);
         return await Propose(request, call, cancellation).ConfigureAwait(false);
     }
 
@@ -107,52 +106,14 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
     private ValueTask<object> Propose(InternalRaftRequest request, ProposalQueueClass? kind, ulong onlyInTerm, IQueuedCall? call,
         CancellationToken cancellation, bool hasPassedThrottle = false)
     {
-        // A member with a lasting backlog of unapplied entries would answer too late. A refusal lets the client try another
-        // member. With the option PriorityRequest, lease revocations are accepted up to twice that backlog.
-        bool hasPriority = _options.PriorityRequest && request.LeaseRevoke is not null;
-        if (_state.LastingBacklog > (hasPriority ? 2UL : 1UL) * MemberState.MaxBacklog)
-        {
-            throw EtcdErrors.TooManyRequests;
-        }
-
-        if (local.Disk.Wait.Reason is { } reason && kind is null && request.ClusterMemberAttrSet is null)
-        {
-            throw (local.IsLeader ? EtcdErrors.NoSpace : EtcdErrors.NoLeader).With(reason);
-        }
-
-        if (stores.MemoryQuota.Refuses(request))
-        {
-            throw EtcdErrors.NoSpace.With(MemoryQuota.Advice);
-        }
-
-        if (request is { Put: null, Txn: null } ? ForeignText.IsIn(request) : ForeignText.IsIn(request.Header?.Username))
-        {
-            // Refuse a name with invalid UTF-8, which this process represents by substitute characters. If the entry had those,
-            // members of etcd would take them for a different name. If it had the original bytes, etcd 3.7 could not parse it.
-            throw new EtcdException(StatusCode.InvalidArgument, "etcdserver: the name of a user or role is not valid UTF-8");
-        }
-
+        Refusals.CheckMember(request, isOwn: kind is not null);
         ulong id = ids.Next();
         RequestHeader header = request.Header ??= new RequestHeader();
         header.ID = id;
-        int size = request.CalculateSize();
-        if (size > _options.MaxRequestBytes)
+        int size = Refusals.CheckEntry(request, isOwn: kind is not null);
+        if (size > LargeWriteThrottle.SmallSize && kind is null && !hasPassedThrottle && _largeWrites.AppliesTo(size, Peers))
         {
-            throw EtcdErrors.RequestIsTooLarge;
-        }
-
-        // Only the size counts: the entry of a deletion passes through the same buffers as that of a put.
-        if (size > LargeWriteThrottle.SmallSize && kind is null)
-        {
-            if (!_largeWrites.Fits(size, Peers))
-            {
-                throw EtcdErrors.NoSpace.With(LargeWriteThrottle.Advice);
-            }
-
-            if (!hasPassedThrottle && _largeWrites.AppliesTo(size, Peers))
-            {
-                return ProposeThrottledAsync(request, size, call, call?.CancellationToken ?? cancellation);
-            }
+            return ProposeThrottledAsync(request, size, call, call?.CancellationToken ?? cancellation);
         }
 
         Memory<byte> data = EntryAllocator.Allocate(size);

@@ -43,6 +43,7 @@ internal static class LocalClusterHealth
         Quota = local.QuotaBytes > 0 ? local.QuotaBytes : -1,
         DataBytes = local.Options.Heap.DataBytes,
         DataLimit = local.Options.Heap.DataLimit,
+        PackableBytes = stores.Keyspace.Packer.IsPacked ? 0 : stores.Keyspace.PackableBytes,
         IsStarting = !local.IsReady,
         KnowsLeader = local.LeaderId != 0,
         HasDiverged = local.Divergence.Reason is not null,

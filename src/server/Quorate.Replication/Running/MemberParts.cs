@@ -34,7 +34,6 @@ internal sealed class MemberParts
         {
             Inbox = local.Inbox,
             Metrics = options.Metrics,
-            Heap = options.Heap,
             DiskCheck = new SlowDiskCheck(local, () => committer.IsDefragmenting),
         };
         var applier = new Applier(local, stores, committer, start);
@@ -54,15 +53,15 @@ internal sealed class MemberParts
         Removal = new RemovalCheck(local);
         NoSpaceAlarm = new NoSpaceAlarm(local, applier, Proposer);
         MembershipRequests = new MembershipRequests(local, Proposer, Reads);
+        Leadership = new LeadershipTransfer(local);
         LoopCallbacks = new LoopCallbacks(local, TickTasks, LostDataCheck, Removal, NoSpaceAlarm,
-            new MemoryAlarm(local, stores, Proposer));
+            new MemoryAlarm(local, applier, Proposer, Leadership.HandOverAsync));
         var loop = new MemberLoop(local, node, LoopCallbacks, batcher, writer, applier);
         Workers = new MemberWorkers(local, loop, writer, applier, committer);
         Peers = new PeerConnections(local, LostDataCheck);
         var seats = new SeatChangeProposer(local, Proposer);
         SpareOfferHandler = new SpareOfferHandler(local, seats, Reads, MembershipRequests, stores);
         DrainHandler = new DrainHandler(local, seats, Reads);
-        Leadership = new LeadershipTransfer(local);
         Leases = new LeaseRequests(local, stores.Leases, checkpoints, Reads);
         Maintenance = new SnapshotAndDefragRequests(local, stores.Backend, applier, committer);
         PeerPoller = new PeerPoller(local, LostDataCheck, lineage => applier.Call(() => start.Lineage.Learn(lineage)));
@@ -71,6 +70,7 @@ internal sealed class MemberParts
 
         // A part cannot be given another part that is created after it, so such connections are made here, through callbacks.
         local.Lifetime.Close = CloseAsync;
+        local.Report = () => LocalClusterHealth.Report(local, stores, []);
         local.Disk.Filled += NoSpaceAlarm.CheckDisk;
         TickTasks.Ticked += new HandoverCompletion(local, seats, DrainHandler).Tick;
         stores.Cluster.Changed += Peers.Update;

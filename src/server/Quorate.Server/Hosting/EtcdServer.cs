@@ -112,6 +112,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
         var start = new EtcdServerStarter(options.ToFlags(), options.OpenLog())
         {
             LeaseTime = options.LeaseTime,
+            MemoryShare = options.MemoryBytes ?? 0,
             PortsBound = portsBound,
             WaitsForVote = true,
         };

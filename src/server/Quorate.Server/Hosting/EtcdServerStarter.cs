@@ -49,6 +49,9 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     /// <inheritdoc cref="MemberOptions.LeaseTime"/>
     public TimeProvider? LeaseTime { get; init; }
 
+    /// <summary>The bytes of memory that a hosting program leaves to the member; 0 for all.</summary>
+    public long MemoryShare { get; init; }
+
     /// <summary>
     /// Called with the advertised client URLs as soon as their ports are bound, but not again by an attempt that reuses those
     /// ports. The start continues only when the task that it returns has completed.
@@ -166,6 +169,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         {
             IsEmbedded = _isEmbedded,
             LeaseTime = LeaseTime,
+            HeapLimit = MemoryShare > 0 ? () => Math.Min(ProcessMemory.Heap, HeapPlan.HeapOf(MemoryShare)) : null,
             Supervisor = supervisor,
         };
         Joiner? joiner = calls is null ? null : CreateJoiner(prepared, settings, calls, transport);

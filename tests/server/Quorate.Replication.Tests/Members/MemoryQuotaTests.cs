@@ -5,11 +5,11 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
 
-/// <summary>Three voters, of which one follower has memory for 1 MiB of data.</summary>
+/// <summary>Three voters, of which the two followers have memory for 1 MiB of data.</summary>
 public sealed class MemoryQuotaTests
 {
     private readonly VirtualCluster _cluster = new("a", "b", "c");
-    private VirtualMember? _small;
+    private VirtualMember[] _small = [];
     private int _keys;
     private long _smallHeap = 12 << 20;
     private long _usualHeap = 1 << 30;
@@ -20,14 +20,14 @@ public sealed class MemoryQuotaTests
         {
             machine.Adjust = options => options with
             {
-                HeapLimit = () => machine == _small ? _smallHeap : _usualHeap,
+                HeapLimit = () => _small.Contains(machine) ? _smallHeap : _usualHeap,
                 MaxRequestBytes = 16 << 20,
             };
             machine.Start();
         }
 
         _cluster.Until(() => _cluster.Machines.TrueForAll(machine => machine.Running.IsReady));
-        _small = _cluster.Machines.First(machine => machine != _cluster.Leader);
+        _small = [.. _cluster.Machines.Where(machine => machine != _cluster.Leader)];
         _cluster.RunFor(TimeSpan.FromSeconds(5));
     }
 
@@ -38,11 +38,12 @@ public sealed class MemoryQuotaTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
-    public void The_smallest_voter_stops_writes_at_another_member_until_keys_are_deleted_and_compacted(bool isDown)
+    public void A_full_quorum_stops_writes_at_another_member_until_keys_are_deleted_and_compacted(bool isDown)
     {
         if (isDown)
         {
-            _small!.Crash();
+            _small[0].Crash();
+            _small = _small[1..];
             _cluster.RunFor(TimeSpan.FromSeconds(5));
         }
 
@@ -88,7 +89,7 @@ public sealed class MemoryQuotaTests
     }
 
     [Fact]
-    public void A_transaction_may_keep_only_as_many_values_as_the_smallest_voter_has_room_for()
+    public void A_transaction_may_keep_only_as_many_values_as_a_quorum_has_room_for()
     {
         var txn = new TxnRequest();
         foreach (string key in (string[])["a", "b", "c"])
@@ -99,7 +100,7 @@ public sealed class MemoryQuotaTests
 
         Assert.Contains("keep more than 1 MiB", Assert.Throws<EtcdException>(() => Apply(new() { Txn = txn })).Message);
 
-        _small = null;
+        _small = [];
         _cluster.RunFor(TimeSpan.FromSeconds(10));
         Apply(new() { Txn = txn });
     }
@@ -107,7 +108,7 @@ public sealed class MemoryQuotaTests
     [Fact]
     public void A_role_stops_growing_while_there_is_still_room_to_write_it_again()
     {
-        (_small, _usualHeap) = (null, 48 << 20);
+        (_small, _usualHeap) = ([], 48 << 20);
         Apply(new() { AuthRoleAdd = new() { Name = "role" } });
         _cluster.RunFor(TimeSpan.FromSeconds(10));
         int granted = 0;
@@ -150,7 +151,7 @@ public sealed class MemoryQuotaTests
         Fill();
         _cluster.RunFor(TimeSpan.FromSeconds(5));
 
-        Assert.Equal([ConcernKind.Alarm, ConcernKind.MemoryLow], Concerns.Select(concern => concern.Kind));
+        Assert.Equal([ConcernKind.Alarm, ConcernKind.MemoryLow], Concerns.Select(concern => concern.Kind).Distinct());
         Assert.DoesNotMatch("disk|quota|defragment|disarm", string.Concat(Concerns));
     }
 
@@ -159,7 +160,7 @@ public sealed class MemoryQuotaTests
     {
         Fill();
 
-        _small = null;
+        _small = [];
 
         AssertRecovers();
     }
@@ -167,7 +168,7 @@ public sealed class MemoryQuotaTests
     [Fact]
     public void The_clients_of_a_member_cause_a_warning_and_are_then_shed_while_writes_continue()
     {
-        (Fairness.HeapPlan busy, _small, _usualHeap) = (_small!.Running.Options.Heap, null, 36 << 20);
+        (Fairness.HeapPlan busy, _small, _usualHeap) = (_small[0].Running.Options.Heap, [], 36 << 20);
         long streams = 12 << 20;
         (busy.StreamBytes, busy.ShedClients) = (() => streams, () => streams = 0);
         _cluster.Until(() => Concerns.Any(each => each.Text.StartsWith("Connections and watchers", StringComparison.Ordinal)));
@@ -179,11 +180,74 @@ public sealed class MemoryQuotaTests
     }
 
     [Fact]
-    public void Removing_the_smallest_voter_ends_the_refusal()
+    public void A_voter_with_room_ends_the_refusal_when_it_returns()
     {
+        VirtualMember large = _small[0];
+        large.Crash();
+        _small = _small[1..];
         Fill();
-        ulong id = _small!.Running.Id;
-        _small.Crash();
+
+        large.Start();
+
+        _cluster.Until(() => !HasAlarm);
+        Add(1);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_lone_small_voter_warns_and_then_stops_with_whole_files_while_writes_continue(bool leads)
+    {
+        (VirtualMember small, VirtualMember large) = (leads ? _cluster.Leader : _small[0], _small[1]);
+        _small = [small];
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+        Add(105);
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+        Assert.Contains("this member will stop", Assert.Single(Concerns).Text);
+        _cluster.Put(small, "through the full member", "");
+
+        _cluster.Put(large, new string('k', 200_000), "");
+        Server.Replication.Member stopping = small.Running;
+        _cluster.Until(() => stopping.Stopped.IsCompleted);
+
+        Assert.Contains("has outgrown the memory", stopping.Failure!.Message);
+        small.Crash();
+        Add(1);
+        _small = [];
+        small.Start();
+        _cluster.Until(() => small.Running.Keyspace.KeyCount == 108);
+    }
+
+    [Theory]
+    [InlineData(12 << 20, 0, "give it more memory")]
+    [InlineData(1 << 30, 500_000, "raise its --quota-backend-bytes")]
+    public void A_learner_that_cannot_hold_the_data_is_not_promoted_and_stops_no_writes(long heap, long quota, string advice)
+    {
+        _small = [];
+        _cluster.RunFor(TimeSpan.FromSeconds(10));
+        Add(103);
+        VirtualMember learner = _cluster.AddMachine("d");
+        learner.Adjust = options => options with { HeapLimit = () => heap, QuotaBackendBytes = quota };
+        ulong id = _cluster.Wait(_cluster.Leader.Running.AddMemberAsync([learner.PeerUrl], isLearner: true, default)).Id;
+        learner.Start(joins: true);
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+        Add(2);
+
+        Task promotion = _cluster.Leader.Running.PromoteMemberAsync(id, null, default);
+
+        Assert.Contains(advice, Assert.Throws<EtcdException>(() => _cluster.Wait(promotion)).Advice);
+        Assert.False(HasAlarm);
+    }
+
+    [Fact]
+    public void The_leader_disarms_the_alarm_of_a_member_once_it_is_removed()
+    {
+        ulong id = _small[0].Running.Id;
+        AlarmRequest raise = new() { Action = AlarmRequest.Types.AlarmAction.Activate, MemberID = id, Alarm = AlarmType.Nospace };
+        Apply(new() { Alarm = raise });
+        _small[0].Crash();
+        _cluster.RunFor(TimeSpan.FromSeconds(10));
+        Assert.True(HasAlarm);
 
         _cluster.Wait(_cluster.Leader.Running.RemoveMemberAsync(id, CancellationToken.None));
 
@@ -207,18 +271,18 @@ public sealed class MemoryQuotaTests
 
     [Theory]
     [InlineData(60, 0)]
-    [InlineData(85, 1)]
-    public void The_verdict_names_the_smallest_voter_once_before_writes_are_refused(int keys, int warnings)
+    [InlineData(85, 2)]
+    public void The_verdict_names_each_small_voter_once_before_writes_are_refused(int keys, int warnings)
     {
         Add(keys);
         _cluster.RunFor(TimeSpan.FromSeconds(5));
 
-        Assert.Equal(Enumerable.Repeat((ConcernKind.MemoryLow, _small!.Running.Id), warnings),
-            Concerns.Select(concern => (concern.Kind, concern.MemberId)));
+        Assert.Equal(_small.Take(warnings).Select(small => (ConcernKind.MemoryLow, small.Running.Id)).Order(),
+            Concerns.Select(concern => (concern.Kind, concern.MemberId)).Order());
     }
 
     [Fact]
-    public void A_series_of_large_writes_waits_only_while_a_voter_lacks_room_for_it()
+    public void A_series_of_large_writes_waits_only_while_a_quorum_lacks_room_for_it()
     {
         string large = new('v', 1 << 20);
         _cluster.Put(_cluster.Leader, "a", large);
@@ -228,7 +292,7 @@ public sealed class MemoryQuotaTests
         Assert.Null(VirtualCluster.Peek(_cluster.Leader, "b"));
         _cluster.Wait(second);
 
-        _small = null;
+        _small = [];
         _cluster.RunFor(TimeSpan.FromSeconds(5));
         _cluster.Put(_cluster.Leader, "d", large);
         _ = _cluster.Propose(_cluster.Leader, "e", large);
@@ -252,7 +316,7 @@ public sealed class MemoryQuotaTests
     }
 
     [Fact]
-    public void Writes_above_the_default_size_are_refused_if_a_voter_lacks_room_for_one_from_each_member()
+    public void Writes_above_the_default_size_are_refused_if_a_quorum_lacks_room_for_one_from_each_member()
     {
         _smallHeap = 96 << 20;
         _cluster.RunFor(TimeSpan.FromSeconds(5));

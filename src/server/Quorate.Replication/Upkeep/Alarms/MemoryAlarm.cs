@@ -1,41 +1,60 @@
+using Quorate.Diagnostics.Text;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
-using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
+using Quorate.Server.Replication;
 using static Quorate.Protocol.AlarmRequest.Types;
 
 namespace Quorate.Replication.Upkeep.Alarms;
 
 /// <summary>
-/// Warns while the data approaches the memory limit of any voter, and raises a NOSPACE alarm when it reaches that limit. Unlike a
-/// local refusal, the alarm also stops writes that are already queued, and writes that arrive at members running etcd or an
-/// earlier release. As the data grows, this class also reduces the memory that auth tokens and client connections may use.
+/// Raises a NOSPACE alarm while too few running voters have memory for a quorum. Unlike a local refusal, the alarm also stops
+/// writes that are already queued, and writes that arrive at members running etcd. A member that is full while a quorum has room
+/// only warns, and stops before it runs out of memory. As the data grows, this class also reduces the memory of tokens and
+/// clients.
 /// </summary>
 /// <remarks>
-/// Each voter compares its own data with the limits of all voters, so one that lags or is down is protected too. If an alarm is
-/// ended wrongly, a voter that is still full raises it again at its next tick. Learners never raise it: one that is too small
-/// must not stop the cluster.
+/// A member acts only after it has asked the voters, each of which compares its own bytes with its own limit. It raises the alarm
+/// if no quorum has room, and ends it if one has, so members do not undo each other's decisions. Nor can they all stop at once:
+/// those whose room lets a member stop are far from doing so themselves.
 /// </remarks>
-internal sealed class MemoryAlarm(MemberContext local, ReplicatedState stores, Proposer proposer)
+/// <param name="handOver">Transfers the leadership, if this member has it.</param>
+internal sealed class MemoryAlarm(MemberContext local, Applier applier, Proposer proposer, Func<CancellationToken, Task> handOver)
 {
+    public const string OutgrownText = "the data has outgrown the memory of this member";
+
     private const double WarningShare = 0.8;
 
     /// <summary>
-    /// The alarm can end only when the data is below this share of the memory limit, so that it does not come and go with each
+    /// A voter has room if its data is below this share of its limit. The gap keeps the alarm from coming and going with each
     /// write.
     /// </summary>
     private const double ClearShare = 0.95;
 
     private static readonly TimeSpan s_askInterval = TimeSpan.FromSeconds(1);
 
+    private readonly ReplicatedState _stores = applier.ReplicatedState;
+    private readonly VoterMemory _voters = new(local);
     private readonly HeapPlan _heap = local.Options.Heap;
     private readonly TimeProvider _time = local.Options.Time;
     private Task _changing = Task.CompletedTask;
     private long _lastAsked = local.Options.Time.GetTimestamp();
+    private long _lastLimit = local.Options.Time.GetTimestamp();
+    private long _quorumLimit;
+
+    /// <summary>The last answers of the voters. They show more room than their limits if the data takes less there.</summary>
+    private volatile VoterMemory.Survey? _survey;
     private bool _hasWarned;
     private bool _isCrowded;
+
+    private bool MustStop => _heap.DataBytes >= _heap.DataCapacity
+        && _stores.Keyspace is { Packer.IsPacked: true, IsCompacting: false };
+
+    /// <summary>Packing gets time to make room, unless the member would run out of memory meanwhile.</summary>
+    private bool MustRaise => !_stores.Alarms.HasNoMemory && _stores.MemoryQuota.IsFull
+        && (_stores.Keyspace.Packer.IsPacked || _heap.DataBytes >= _heap.DataCapacity);
 
     /// <summary>
     /// Updates the warnings about memory, and proposes to raise or disarm the alarm if necessary. Called on the member loop at
@@ -43,37 +62,41 @@ internal sealed class MemoryAlarm(MemberContext local, ReplicatedState stores, P
     /// </summary>
     public void Tick()
     {
-        (ulong smallest, _heap.PeerLimit) = local.PeerReports.SmallestVoter;
+        UpdateQuorumLimit();
         MakeRoomForData();
-        double fullness = _heap.Fullness;
-        if (fullness >= WarningShare || _hasWarned)
-        {
-            Warn(fullness, _heap.PeerLimit < _heap.DataLimit ? smallest : local.Id);
-        }
-
-        if (!_changing.IsCompleted || local.IsLearner || local.LeaderId == 0 || !local.IsReady)
-        {
-            return;
-        }
-
-        if (!stores.Alarms.HasNoMemory && fullness >= 1)
-        {
-            local.Log.Warn("the data fills the memory of a member; raising the NOSPACE alarm", ("data-bytes", _heap.DataBytes),
-                ("limit-bytes", _heap.ClusterLimit), ("remedy", MemoryQuota.Remedy));
-            _changing = ProposeAsync(AlarmAction.Activate);
-            local.Supervisor.Observe("memory-alarm", _changing);
-        }
-        else if (stores.Alarms.HasNoMemory && fullness < ClearShare && _time.GetElapsedTime(_lastAsked) >= s_askInterval)
+        Warn();
+        if (_changing.IsCompleted && local.LeaderId != 0 && local.IsReady && IsDecisionDue())
         {
             _lastAsked = _time.GetTimestamp();
-            _changing = EndIfAllHaveRoomAsync();
+            _changing = DecideAsync(mayDecide: _voters.ReachesAll);
             local.Supervisor.Observe("memory-alarm", _changing);
         }
     }
 
+    private bool IsDecisionDue() => MustRaise || (_time.GetElapsedTime(_lastAsked) >= s_askInterval
+        ? _stores.Alarms.HasNoMemory || MustStop || (_quorumLimit > 0 && _heap.DataBytes >= _quorumLimit)
+        : MustStop && !_stores.Alarms.HasNoMemory);
+
+    private void UpdateQuorumLimit()
+    {
+        if (_heap.Fullness >= WarningShare || _time.GetElapsedTime(_lastLimit) >= s_askInterval)
+        {
+            (_quorumLimit, _lastLimit) = (_voters.FindQuorumLimit(), _time.GetTimestamp());
+        }
+
+        _survey = _heap.DataBytes >= _quorumLimit ? _survey : null;
+        _heap.QuorumLimit = _survey is { Room: > 0 and long room } told ? Math.Max(_quorumLimit, told.OwnBytes + room)
+            : _quorumLimit;
+    }
+
     private void MakeRoomForData()
     {
-        stores.Auth.TrimTokens();
+        if (_stores.Keyspace.Packer.BeginFullPassIfDue())
+        {
+            applier.Wake();
+        }
+
+        _stores.Auth.TrimTokens();
         _heap.FitClients();
         (long held, long room) = (_heap.ClientBytes, _heap.ClientRoom);
         if (_isCrowded != (held > WarningShare * (_isCrowded ? ClearShare : 1) * (held + room)))
@@ -85,27 +108,47 @@ internal sealed class MemoryAlarm(MemberContext local, ReplicatedState stores, P
         }
     }
 
-    private void Warn(double fullness, ulong member)
+    private void Warn()
     {
+        double fullness = (double)_heap.DataBytes / _heap.DataLimit;
+        if ((fullness < WarningShare && !_hasWarned) || _stores.Keyspace.Packer.IsPackingFully)
+        {
+            return;
+        }
+
         _hasWarned = fullness >= WarningShare * ClearShare;
-        string name = local.Cluster.Members.GetValueOrDefault(member)?.Label ?? local.Options.Name;
-        string share = stores.Alarms.HasNoMemory && fullness >= ClearShare ? Concern.FullMemory
+        string share = _stores.Alarms.HasNoMemory && fullness >= ClearShare ? Concern.FullMemory
             : $"take {fullness * 100:0} % of their memory";
-        local.Findings.Report("memory", !_hasWarned ? [] : [new Concern(ConcernKind.MemoryLow, member,
-            $"Keys, revisions, leases and users {share} on {name}. Writes are refused while it is full. {MemoryQuota.Remedy}")]);
+        string outcome = _heap.QuorumLimit > _heap.DataCapacity
+            ? "The others have more, so writes continue, and this member will stop soon after it is full"
+            : "Writes are refused when no quorum has room";
+        local.Findings.Report("memory", !_hasWarned ? [] : [new Concern(ConcernKind.MemoryLow, local.Id,
+            $"Keys, revisions, leases and users {share} on {local.Options.Name}. {outcome}. {MemoryQuota.Remedy}")]);
     }
 
-    /// <summary>
-    /// Disarms the alarm unless a voter reports that its memory is still nearly full. This member cannot decide that alone,
-    /// because its data may be outdated, or may take less memory than the same data does on another member.
-    /// </summary>
-    private async Task EndIfAllHaveRoomAsync()
+    private async Task DecideAsync(bool mayDecide)
     {
         try
         {
-            PeerAnswer[] answers = await local.AskOthersAsync(local.Cluster.Voters, local.Ending).ConfigureAwait(false);
-            if (stores.Alarms.HasNoMemory && _heap.Fullness < ClearShare && !answers.Any(IsFull))
+            bool hadAlarm = _stores.Alarms.HasNoMemory;
+            VoterMemory.Survey survey = _survey = await _voters.AskAsync(ClearShare).ConfigureAwait(false);
+            if (survey.Room > 0 && MustStop)
             {
+                await StopAsync().ConfigureAwait(false);
+            }
+            else if (!mayDecide || local.IsLearner)
+            {
+                return;
+            }
+            else if (survey.Room <= 0 && MustRaise)
+            {
+                local.Log.Warn("the data fills the memory of a member; raising the NOSPACE alarm",
+                    ("data-bytes", _heap.DataBytes), ("limit-bytes", _heap.QuorumLimit), ("remedy", MemoryQuota.Remedy));
+                await ProposeAsync(AlarmAction.Activate).ConfigureAwait(false);
+            }
+            else if (hadAlarm && _stores.Alarms.HasNoMemory && survey is { Room: > 0, HasOldVoter: false })
+            {
+                // A voter of 0.6.0 might raise the alarm again at once, so ending it is left to that voter.
                 local.Log.Info("there is free memory again; disarming the NOSPACE alarm", local.Log.Local);
                 await ProposeAsync(AlarmAction.Deactivate).ConfigureAwait(false);
             }
@@ -116,8 +159,13 @@ internal sealed class MemoryAlarm(MemberContext local, ReplicatedState stores, P
         }
     }
 
-    private bool IsFull(PeerAnswer answer) => answer is { IsOurs: true, Cluster.Report: { DataLimit: > 0 } report }
-        && report.DataBytes >= ClearShare * Math.Min(report.DataLimit, _heap.ClusterLimit);
+    private async Task StopAsync()
+    {
+        await handOver(local.Ending).ConfigureAwait(false);
+        local.Lifetime.Fail("memory", new MemberFailedException($"{OutgrownText}: keys, leases and users take "
+            + $"{ByteSize.Format(_heap.DataBytes)}, and its limit is {ByteSize.Format(_heap.DataLimit)}. The cluster continues, "
+            + "and the data directory is intact. Give this member more memory, or delete keys and compact"));
+    }
 
     private Task<bool> ProposeAsync(AlarmAction action) => proposer.TryProposeAsync(new InternalRaftRequest
     {

@@ -25,6 +25,7 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
     private long _lastNeeded = local.Options.Time.GetTimestamp();
     private int _isProposing;
     private int _isAsking;
+    private Task _disarming = Task.CompletedTask;
     private volatile bool _isUnconfirmed;
     private volatile bool _othersHaveSpace;
 
@@ -38,8 +39,11 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
     private bool MayHaveOwnAlarm =>
         local.Disk.Wait.Reason is null ? _alarms.IsAutomatic && IsRaised && local.IsReady : _alarms.IsAutomatic || _isUnconfirmed;
 
-    /// <summary>Proposes the alarm, unless it is already raised or being raised. Any thread may call it.</summary>
-    public void Raise() => RaiseIf(isNeeded: true, "message exceeded backend quota; raising alarm");
+    /// <summary>
+    /// Proposes the alarm, unless it is already raised or being raised. A learner's quota does not stop the cluster, because it
+    /// is checked at the promotion. Any thread may call it.
+    /// </summary>
+    public void Raise() => RaiseIf(local.IsReady && !local.IsLearner, "message exceeded backend quota; raising alarm");
 
     /// <summary>
     /// Raises the alarm if the disk is full, unless a quorum of other voters has free space: then it is better to stall this
@@ -63,6 +67,7 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
         // one hangs, and the reserved disk space could run out meanwhile.
         RaiseIfDiskIsFull();
         CheckDisk();
+        DisarmRemovedMember();
         if (!MayHaveOwnAlarm || !(local.Disk.HasSpace || _othersHaveSpace)
             || (local.QuotaBytes > 0 && applier.ReplicatedState.Backend.QuotaSize >= ClearShare * local.QuotaBytes))
         {
@@ -73,6 +78,21 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
             local.Log.Info("there is free space again; disarming the NOSPACE alarm", local.Log.Local);
             _lastNeeded = _time.GetTimestamp();
             local.Supervisor.Observe("space-alarm", ProposeAsync(AlarmAction.Deactivate));
+        }
+    }
+
+    /// <summary>A removed member cannot disarm its alarm. Any other member that lacks space raises its own.</summary>
+    private void DisarmRemovedMember()
+    {
+        if (_alarms.HasNoSpace && local.IsLeader && _disarming.IsCompleted && _alarms.All.FirstOrDefault(alarm =>
+            alarm.Alarm == AlarmType.Nospace && local.Cluster.Removed.Contains(alarm.MemberID)) is { } left)
+        {
+            local.Log.Info("disarming the NOSPACE alarm of a removed member", ("removed-member-id", $"{left.MemberID:x}"));
+            _disarming = proposer.TryProposeAsync(new InternalRaftRequest
+            {
+                Alarm = new AlarmRequest { Action = AlarmAction.Deactivate, MemberID = left.MemberID, Alarm = left.Alarm },
+            });
+            local.Supervisor.Observe("space-alarm", _disarming);
         }
     }
 

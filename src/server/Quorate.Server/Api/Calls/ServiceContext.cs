@@ -356,22 +356,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     /// estimated size in the database, in bytes. Services call this before they validate the request, so NOSPACE takes precedence
     /// even over an empty key.
     /// </summary>
-    public void CheckQuota(long cost)
-    {
-        long quota = member.Quota;
-        if (cost > 0 && quota > 0 && member.Backend.QuotaSize + cost >= quota)
-        {
-            member.RaiseNoSpace();
-            throw EtcdErrors.NoSpace;
-        }
-
-        // Refuse early while the disk is full and a NOSPACE alarm is active. The applier would refuse the request too, but only
-        // after it had taken space in the log.
-        if (cost > 0 && member.Options.Disk is { HasSpace: false } && member.Alarms.Any(each => each.Alarm == AlarmType.Nospace))
-        {
-            throw EtcdErrors.NoSpace;
-        }
-    }
+    public void CheckQuota(long cost) => WriteRefusals.CheckQuota(member, cost);
 
     internal void NoteStopping() => _stopping.Cancel();
 

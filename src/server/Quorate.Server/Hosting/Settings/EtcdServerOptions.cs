@@ -73,8 +73,8 @@ public sealed class EtcdServerOptions
     public long? QuotaBytes { get; set; }
 
     /// <summary>
-    /// The memory in bytes by which the member sizes its buffers for clients and for the log; null for all that the process may
-    /// use. Set it to leave memory to the rest of the program. It is not a hard limit: the index of keys grows with the data.
+    /// The member's share of the program's memory in bytes; null for all that the process may use. The member behaves as in a
+    /// container of this size, at least 128 MiB: it sizes its buffers by it, and refuses writes when the data takes 45 % of it.
     /// </summary>
     public long? MemoryBytes { get; set; }
 

@@ -1,12 +1,12 @@
 using Quorate.Diagnostics.Text;
 using Quorate.Protocol.Verdicts;
 
-namespace Quorate.Replication.Joining;
+namespace Quorate.Replication.Context;
 
 /// <summary>Whether a host can hold the data of a cluster.</summary>
 /// <param name="Obstacle">
-/// The reason why this host, as a member, would raise an alarm that stops the writes of the whole cluster; empty if it would not.
-/// It must not join then.
+/// The reason why this host, as a member, would raise the NOSPACE alarm or run out of memory; empty if it would not. It must
+/// neither join nor be promoted then.
 /// </param>
 /// <param name="Doubt">
 /// The reason why copying the database to this host may fail; empty if there is none. This does not forbid joining, because a
@@ -33,7 +33,8 @@ internal sealed record HostCapacityCheck(string Obstacle = "", string Doubt = ""
             return new HostCapacityCheck();
         }
 
-        long database = reports.Min(voter => voter.DatabaseBytes), data = reports.Min(voter => voter.DataBytes);
+        long database = reports.Min(voter => voter.DatabaseBytes);
+        long data = reports.Min(voter => voter.DataBytes - voter.PackableBytes);
         if (IsTooLow(quota, database, reports.Min(voter => voter.Quota > 0 ? voter.Quota : long.MaxValue)))
         {
             return new HostCapacityCheck(
