@@ -86,6 +86,7 @@ stage_simulation() {
   check simulation $simulator --seeds 150 --first-seed 70001
   check "failing calls" $simulator --calls --minutes 0.5 --first-seed 1
   check "simulation of locks" $simulator --locks --seeds 200 --first-seed 1
+  check "simulation of memory" $simulator --memory --seeds 30 --first-seed 1
   check "client simulation" $client_simulator --seeds 75 --first-seed 1
   check "simulation of joining" $client_simulator --joining --seeds 70 --first-seed 1
   explore "fresh seeds" $simulator --seeds 30 --first-seed $fresh_seed

@@ -14,6 +14,7 @@ const string Usage = """
           --picture FILE.svg           Draw the run as a timeline.
           --twice                      Run the seed twice, and check that both runs are identical.
       --locks                          With any of the above: short runs with only the clients of locks and elections.
+      --memory                         With any of the above: runs that fill members with unequal and changing memory.
       --calls [--minutes M] [--first-seed S]
                                        Make each file system call of a member fail once, in each possible way.
                                        With --minutes, fail randomly chosen calls for M minutes of processor time.
@@ -64,6 +65,9 @@ while (words.TryDequeue(out string? word))
             break;
         case "--locks":
             options = options with { OnlyLocks = true };
+            break;
+        case "--memory":
+            options = options with { FillsMemory = true };
             break;
         case "--calls":
             isEveryCall = true;

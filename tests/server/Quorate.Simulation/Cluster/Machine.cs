@@ -2,6 +2,7 @@ using System.Globalization;
 using Quorate.Replication.Health;
 using Quorate.Replication.Joining;
 using Quorate.Replication.Starting;
+using Quorate.Replication.Upkeep.Alarms;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
@@ -80,6 +81,9 @@ public sealed partial class Machine
 
     /// <summary>Whether the machine is down permanently, because its member was removed or its disk was lost.</summary>
     public bool IsGone { get; private set; }
+
+    /// <summary>The limit of the member's heap in bytes; null for that of this process. It may change at any time.</summary>
+    public long? Heap { get; set; }
 
     public bool IsServing => IsUp && !IsPaused && !IsWiped && _member is { IsReady: true };
 
@@ -272,6 +276,7 @@ public sealed partial class Machine
         LeaseCheckpoint = _cluster.Settings.CheckpointsLeases,
         LeaseCheckpointInterval = TimeSpan.FromSeconds(3),
         BcryptCost = 4,
+        HeapLimit = Heap is null ? null : () => Heap.Value,
         MaxSnapshots = 2,
         MaxWals = 2,
         CheckpointBytes = 8 * 1024,
@@ -365,6 +370,13 @@ public sealed partial class Machine
             if (Is<SimulatedFaultException>(failure))
             {
                 EndByFault(failure);
+                return;
+            }
+
+            if (Heap is not null && failure.Message.StartsWith(MemoryAlarm.OutgrownText, StringComparison.Ordinal))
+            {
+                _cluster.Trace.Mark(Number, failure.Message, "!");
+                Crash(CrashLoss.None);
                 return;
             }
 

@@ -107,6 +107,10 @@ public sealed record Settings
                 FaultKind.SlowApplier, FaultKind.TransferLeadership, FaultKind.Compact]).ToHashSet(),
     };
 
+    /// <summary>Returns the settings of a run that makes its own faults: it changes limits, and stops members.</summary>
+    public Settings ForMemory() =>
+        this with { Machines = Math.Min(Machines + 1, 5), ComparesKeys = false, Faults = new HashSet<FaultKind>() };
+
     public override string ToString() =>
         $"{Machines} machines, {Clients} clients, {Keys} keys, {Duration.TotalSeconds} s, "
         + $"election {ElectionTimeout.TotalMilliseconds} ms, "

@@ -365,7 +365,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
                 Lineage = Lineage,
                 Report = own switch
                 {
-                    _ when own.Options.CanBeSpare || machine.MayBeMisplaced => ((IMember)own).Report,
+                    _ when own.Options.CanBeSpare || machine.MayBeMisplaced || machine.Heap is not null => ((IMember)own).Report,
                     { IsReady: true, LeaderId: not 0 } => null,
                     _ => new() { IsStarting = !own.IsReady, KnowsLeader = own.LeaderId != 0 },
                 },

@@ -16,8 +16,11 @@ public sealed record RunOptions(int Seed, IReadOnlySet<int>? Only = null, int? S
     /// <summary>Whether the run is a short one in which only the clients of locks work.</summary>
     public bool OnlyLocks { get; init; }
 
+    /// <summary>Whether the run fills members whose memory limits differ and change.</summary>
+    public bool FillsMemory { get; init; }
+
     /// <summary>The command-line arguments that reproduce this run.</summary>
-    public string Words => $"--seed {Seed}" + (OnlyLocks ? " --locks" : "") + (Only is null ? ""
+    public string Words => $"--seed {Seed}" + (OnlyLocks ? " --locks" : "") + (FillsMemory ? " --memory" : "") + (Only is null ? ""
         : $" --only {(Only.Count == 0 ? "none" : string.Join(',', Only.Order()))}")
         + (Seconds is null ? "" : $" --for {Seconds}");
 }

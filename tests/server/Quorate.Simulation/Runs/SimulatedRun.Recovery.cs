@@ -51,26 +51,6 @@ public sealed partial class SimulatedRun
         while (!_cluster.RunUntil(() => writes.Exists(write => write.IsCompleted && write.Result), ElectionTimeout / 5));
     }
 
-    /// <summary>Only a member itself clears its alarm. After its removal, the runbook has the operator do that.</summary>
-    private async Task DisarmRemovedMembersAsync()
-    {
-        var caller = new Caller(_cluster, new Random(0));
-        for (; !_cluster.HasEnded; await caller.Sleep(TimeSpan.FromSeconds(1)))
-        {
-            if (caller.Pick() is IMember member
-                && member.Alarms.FirstOrDefault(alarm => _cluster.Invariants.WasRemoved(alarm.MemberID)) is { } left)
-            {
-                var disarm = new AlarmRequest
-                {
-                    Action = AlarmRequest.Types.AlarmAction.Deactivate,
-                    MemberID = left.MemberID,
-                    Alarm = AlarmType.Nospace,
-                };
-                _ = caller.Propose<AlarmResponse>(member, new InternalRaftRequest { Alarm = disarm });
-            }
-        }
-    }
-
     /// <summary>An outage parts all members and stalls their disks during a write, as with network storage.</summary>
     private void InterruptNetworkAndStorage(Machine[] members, Machine leader)
     {

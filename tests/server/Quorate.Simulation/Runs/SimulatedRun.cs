@@ -15,6 +15,7 @@ public sealed partial class SimulatedRun
     private readonly Random _random;
     private readonly FailingCall? _failing;
     private readonly bool _onlyLocks;
+    private readonly MemoryRun? _memory;
 
     /// <summary>
     /// Counts the clients that <c>ExpectWrite</c> has created, so that each gets its own number and writes unique values.
@@ -33,7 +34,9 @@ public sealed partial class SimulatedRun
         };
         _onlyLocks = options.OnlyLocks;
         settings = _onlyLocks ? settings.ForLocks() : settings;
+        settings = options.FillsMemory ? settings.ForMemory() : settings;
         _cluster = new ClusterOfMachines(settings, new Random(_random.Next()), options.Lines, options.Timeline);
+        _memory = options.FillsMemory ? new MemoryRun(_cluster, _random) : null;
         _nemesis = new Nemesis(_cluster);
         _steady = new SteadyLeaseClient(_cluster, new Random(options.Seed));
         _locks = new LockClients(_cluster, new Random(~options.Seed));
@@ -65,6 +68,14 @@ public sealed partial class SimulatedRun
         try
         {
             StartCluster();
+            if (_memory is not null)
+            {
+                _memory.Run();
+                CheckConvergence();
+                CheckStates();
+                return;
+            }
+
             if (_onlyLocks)
             {
                 RunLocks();
@@ -85,7 +96,6 @@ public sealed partial class SimulatedRun
             }
 
             Heal();
-            _cluster.Begin(DisarmRemovedMembersAsync);
             ExpectPromptRecovery(mayHaveSlowVotes: true);
             CheckConvergence();
             if (_failing is null)
@@ -142,7 +152,7 @@ public sealed partial class SimulatedRun
     {
         for (int i = 0; i < _cluster.Settings.Machines; i++)
         {
-            _cluster.AddMachine();
+            _cluster.AddMachine().Heap = _memory?.DrawHeap();
         }
 
         if (_failing is not null)
