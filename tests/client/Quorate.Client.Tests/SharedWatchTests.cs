@@ -55,10 +55,11 @@ public sealed class SharedWatchTests : MemberTests
         Assert.Equal(await Etcd.PutAsync("k", ""), await batches.MoveNextAsync() ? batches.Current.Revision : 0);
     }
 
+    /// <summary>Behind HAProxy, a stream that is not read would block the other calls of its connection.</summary>
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
-    public async Task A_slow_reader_is_cancelled_once_and_then_holds_back_the_member_on_a_stream_of_its_own(int siblings)
+    public async Task A_slow_reader_is_cancelled_each_time_instead_of_holding_back_its_stream(int siblings)
     {
         await using var client = new EtcdClient(Counted with { WatchBufferBytes = 96_000 });
         await using EtcdWatch? sibling = siblings > 0 ? await client.StartWatchAsync("other") : null;
@@ -74,18 +75,16 @@ public sealed class SharedWatchTests : MemberTests
                 written.Add(await Etcd.PutAsync("k", new byte[1000]));
             }
 
-            await Eventually.HoldsAsync(() => Server.WatcherCount == (burst == 5 ? 0 : 1) + siblings);
+            await Eventually.HoldsAsync(() => Server.WatcherCount == siblings);
             foreach (long revision in written)
             {
                 Assert.Equal(revision, await events.MoveNextAsync() ? events.Current.Pair.ModRevision : 0);
             }
         }
-
-        Assert.Equal(2, _streams.Count);
     }
 
     [Fact]
-    public async Task Readers_that_fall_behind_in_turn_get_no_more_streams_than_may_be_paused()
+    public async Task Readers_that_fall_behind_in_turn_get_a_limited_number_of_streams()
     {
         await using var client = new EtcdClient(Counted with { WatchBufferBytes = 96_000 });
         await using EtcdWatch sibling = await client.StartWatchAsync("other");
@@ -107,7 +106,7 @@ public sealed class SharedWatchTests : MemberTests
             }
         }
 
-        // One stream has the settled watch, one may be paused, and the other nine watches catch up on the third.
+        // One stream has the settled watch, one the first slow reader, and the other nine watches catch up on the third.
         Assert.Equal((3, 11), (_streams.Count, Server.WatcherCount));
     }
 
@@ -118,31 +117,6 @@ public sealed class SharedWatchTests : MemberTests
         var from = new WatchOptions { StartRevision = await Etcd.PutAsync("k", "") };
         await Task.WhenAll(Enumerable.Range(0, 50).Select(_ => client.StartWatchAsync("k", from)));
         Assert.Single(_streams);
-    }
-
-    [Fact]
-    public async Task A_slow_reader_is_cancelled_if_the_limit_has_no_room_for_its_window()
-    {
-        await using var client = new EtcdClient(Counted with { WatchBufferBytes = 96_000 });
-        EtcdWatch[] watches = [await client.StartWatchAsync("k"), await client.StartWatchAsync("k")];
-        IAsyncEnumerator<WatchEvent>[] readers =
-            [.. watches.Select(watch => watch.SelectMany(batch => batch.Events).GetAsyncEnumerator())];
-
-        // The first burst cancels both watches. Each then catches up alone on a stream, but only one of them may pause.
-        foreach ((int burst, int remaining) in ((int, int)[])[(5, 0), (15, 1)])
-        {
-            List<long> written = [];
-            while (written.Count < burst)
-            {
-                written.Add(await Etcd.PutAsync("k", new byte[1000]));
-            }
-
-            await Eventually.HoldsAsync(() => Server.WatcherCount == remaining);
-            foreach ((var events, long revision) in readers.SelectMany(_ => written, (events, revision) => (events, revision)))
-            {
-                Assert.Equal(revision, await events.MoveNextAsync() ? events.Current.Pair.ModRevision : 0);
-            }
-        }
     }
 
     [Fact]

@@ -160,7 +160,7 @@ public sealed record EtcdClientOptions
     /// <summary>How long a call waits for an endpoint to connect before it also tries the next one.</summary>
     internal TimeSpan AttemptDelay { get; init; } = Dialer.AttemptDelay;
 
-    /// <summary>The memory for the unread responses of all watches together, in bytes, including HTTP/2 windows.</summary>
+    /// <summary>The memory for the unread responses of all watches together, in bytes.</summary>
     internal int WatchBufferBytes { get; init; } = 192 * 1024 * 1024;
 
     /// <summary>

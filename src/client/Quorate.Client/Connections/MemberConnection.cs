@@ -22,7 +22,7 @@ internal sealed class MemberConnection
     /// default. .NET would start each call at 64 KiB, and spend a round trip on each doubling. The cost is that .NET buffers this
     /// much for a slow reader.
     /// </summary>
-    public const int StreamWindow = 2 * 1024 * 1024;
+    private const int StreamWindow = 2 * 1024 * 1024;
 
     private static readonly TimeSpan s_quiet = TimeSpan.FromMilliseconds(500);
 

@@ -7,9 +7,9 @@ using Quorate.Protocol;
 namespace Quorate.Client.Watching;
 
 /// <summary>
-/// One gRPC stream that carries many watches. It keeps reading when the reader of one watch is slow, unless that is the stream's
-/// only watch. The stream never reconnects: when it fails, it tells each watch why, and each <c>WatchReader</c> resumes by
-/// itself. Callers of its methods hold the lock of <see cref="WatchStreamPool"/>.
+/// One gRPC stream that carries many watches. It keeps reading however slow their readers are, because behind HAProxy an unread
+/// stream blocks its whole connection, and so the renewals of leases. The stream never reconnects: when it fails, it tells each
+/// watch why, and each <c>WatchReader</c> resumes by itself. Callers hold the lock of <see cref="WatchStreamPool"/>.
 /// </summary>
 internal sealed class SharedWatchStream
 {
@@ -95,12 +95,6 @@ internal sealed class SharedWatchStream
     /// </summary>
     public bool IsCreating => Time.GetElapsedTime(Volatile.Read(ref _answeredAt)) < Endpoint.Patience;
 
-    /// <summary>
-    /// Whether the client has stopped reading the stream, so that HTTP/2 flow control holds the member back. A paused stream gets
-    /// no new watches.
-    /// </summary>
-    public bool IsPaused => _streams.Memory.PauseOf(this) is not null;
-
     private TimeProvider Time => _streams.Options.TimeProvider;
 
     private TimeSpan Silence => Time.GetElapsedTime(_receivedAt);
@@ -132,7 +126,7 @@ internal sealed class SharedWatchStream
     /// </summary>
     public ResponseHeader? Remove(ServerSideWatch watch)
     {
-        bool isSpent = watch.Owner!.IsDisplaced || watch.Owner.Stream != this || IsPaused;
+        bool isSpent = watch.Owner!.IsDisplaced || watch.Owner.Stream != this;
         watch.IsRemoved = true;
         if (watch.Number > 0)
         {
@@ -143,7 +137,7 @@ internal sealed class SharedWatchStream
         }
 
         // A stream normally stays open without watches until the next periodic check, because locks open and close watches in
-        // quick succession and can reuse it. Close it now if reuse is unlikely: its last watch has moved away or had paused it
+        // quick succession and can reuse it. Close it now if reuse is unlikely: its last watch has moved away
         // (isSpent), it never confirmed a watch, it accepts no more watches, or many streams are open.
         if (--Count == 0 && (isSpent || _confirmations == 0 || _retired is null || _streams.AreMany))
         {
@@ -182,17 +176,14 @@ internal sealed class SharedWatchStream
             while (await _call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
             {
                 WatchResponse response = _call.ResponseStream.Current;
-                Task? pause;
                 lock (_streams.Lock)
                 {
                     Receive(response);
                     _streams.Memory.EnforceLimit();
-                    pause = _streams.Memory.PauseOf(this);
                 }
 
-                // The call keeps its last message during a pause, and with it the events that were read or dropped.
+                // The call keeps its last message until the next one, and with it the events that were read or dropped.
                 response.Events.Clear();
-                await (pause ?? Task.CompletedTask).ConfigureAwait(false);
             }
         }
         catch (Exception error)
@@ -236,11 +227,6 @@ internal sealed class SharedWatchStream
         ServerSideWatch? watch = _confirmed.GetValueOrDefault(response.WatchId);
         _progress.Note(response, watch, _confirmations);
         watch?.Owner?.Receive(watch, response);
-        if (Count == 1 && watch?.Owner is { NeedsPause: true } lone && lone.Stream == this)
-        {
-            _streams.Memory.Pause(this);
-        }
-
         if (_awaitsReport && response is { Canceled: false, Events.Count: 0 })
         {
             (_failures, _awaitsReport, IsOverdue) = (IsOverdue ? _failures : 0, false, false);
@@ -317,7 +303,7 @@ internal sealed class SharedWatchStream
     {
         lock (_streams.Lock)
         {
-            if (_creations.EchoesIds && !IsPaused)
+            if (_creations.EchoesIds)
             {
                 Send(ProgressRequestTargets.RequestFor(_confirmed.Keys.Take(1)));
             }
@@ -333,7 +319,7 @@ internal sealed class SharedWatchStream
     private void Ask(int attempt)
     {
         const int LastAttempt = 6;
-        if (!_awaitsReport || _isClosed || IsPaused)
+        if (!_awaitsReport || _isClosed)
         {
             return;
         }
@@ -369,7 +355,7 @@ internal sealed class SharedWatchStream
     /// </summary>
     private void ExpectResponse(int silentSteps = 0)
     {
-        if (_awaitsResponse || !_creations.IsWaiting || _isClosed || IsPaused)
+        if (_awaitsResponse || !_creations.IsWaiting || _isClosed)
         {
             return;
         }
@@ -436,7 +422,6 @@ internal sealed class SharedWatchStream
         {
             _isClosed = true;
             Retire();
-            _streams.Memory.Unpause(this);
             _heartbeatTimer?.Dispose();
             _checkTimer.Dispose();
             _requests.Writer.Complete();

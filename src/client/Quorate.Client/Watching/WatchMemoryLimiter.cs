@@ -1,20 +1,17 @@
-using Quorate.Client.Connections;
-
 namespace Quorate.Client.Watching;
 
 /// <summary>
-/// Limits the memory for responses that the watches of a client have received but their readers have not taken yet. The HTTP/2
-/// window of each paused stream counts too, and those may take a third of the limit. All other streams are read continuously, so
-/// nothing accumulates in their windows. Callers hold the lock of <see cref="WatchStreamPool"/>.
+/// Limits the memory for responses that the watches of a client have received but their readers have not taken yet. Streams are
+/// always read, so nothing accumulates in their HTTP/2 windows. Callers hold the lock of <see cref="WatchStreamPool"/>.
 /// </summary>
 internal sealed class WatchMemoryLimiter(int limit)
 {
     private readonly HashSet<WatchSubscription> _holders = [];
-    private readonly Dictionary<SharedWatchStream, TaskCompletionSource> _pauses = [];
     private long _unreadBytes;
     private long _backlog;
 
-    public int MaxPauses => Math.Max(1, Third / MemberConnection.StreamWindow);
+    /// <summary>How many slow readers may each have a stream of their own on a connection; 32 by default.</summary>
+    public int MaxOwnStreams => Math.Max(1, limit / (6 << 20));
 
     /// <summary>The unread bytes that keep a reader busy until more arrive; 64 KiB by default.</summary>
     public long SmallBuffer => Third / 1024;
@@ -33,28 +30,6 @@ internal sealed class WatchMemoryLimiter(int limit)
 
     private int Third => limit / 3;
 
-    /// <summary>Returns a task that ends when the stream may be read again; null if it is not paused.</summary>
-    public Task? PauseOf(SharedWatchStream stream) => _pauses.GetValueOrDefault(stream)?.Task;
-
-    /// <summary>
-    /// Stops reading a stream, so that flow control holds the member back. It does nothing if there is no room for its window.
-    /// </summary>
-    public void Pause(SharedWatchStream stream)
-    {
-        if (_pauses.Count < MaxPauses)
-        {
-            _pauses.Add(stream, new(TaskCreationOptions.RunContinuationsAsynchronously));
-        }
-    }
-
-    public void Unpause(SharedWatchStream stream)
-    {
-        if (_pauses.Remove(stream, out TaskCompletionSource? pause))
-        {
-            pause.SetResult();
-        }
-    }
-
     /// <summary>Changes the unread bytes of a watch, and its backlog, which is a part of them.</summary>
     public void Count(WatchSubscription watch, long bytes, long backlogBytes = 0)
     {
@@ -65,17 +40,15 @@ internal sealed class WatchMemoryLimiter(int limit)
     }
 
     /// <summary>
-    /// If the unread responses exceed what the windows leave of the limit, drops responses until an eighth of that room is free,
-    /// so that this is rarely needed. The rest is divided evenly among the watches, and what one does not need goes to the
-    /// others. So only the slowest readers have responses dropped, which they fetch again later, and abandoned watches cannot
-    /// crowd out the others.
+    /// If the unread responses exceed the limit, drops responses until an eighth of it is free, so that this is rarely needed.
+    /// The rest is divided evenly among the watches, and what one does not need goes to the others. So only the slowest readers
+    /// have responses dropped, which they fetch again later, and abandoned watches cannot crowd out the others.
     /// </summary>
     public void EnforceLimit()
     {
-        long room = limit - (Third / MaxPauses * _pauses.Count);
-        if (_unreadBytes > room)
+        if (_unreadBytes > limit)
         {
-            (room, int count) = (room / 8 * 7, _holders.Count);
+            (long room, int count) = (limit / 8 * 7, _holders.Count);
             foreach (WatchSubscription watch in _holders.OrderBy(each => each.UnreadBytes).ToList())
             {
                 watch.Trim(room / count);

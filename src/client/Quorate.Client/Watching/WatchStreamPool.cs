@@ -70,10 +70,10 @@ internal sealed class WatchStreamPool(ClusterConnection cluster)
             .Select(header => $"{header.Key}:{(header.IsBinary ? Convert.ToHexString(header.ValueBytes) : header.Value)}"));
 
         // The index numbers the streams that could carry this watch. A stream with a negative index carries only one watch, so it
-        // can be paused. That is better than cancelling the watch, after which etcd still sends up to 1,000 revisions. Only a
+        // closes when that is cancelled. On a stream that stays open, etcd would still send up to 1,000 revisions. Only a
         // watch that was moved to CatchingUp because its reader is slow gets such a stream, because a proxy such as nginx needs a
         // connection for each stream.
-        for (int index = watch.WasDisplaced && group == StreamGroup.CatchingUp ? -Memory.MaxPauses : 0; ; index++)
+        for (int index = watch.WasDisplaced && group == StreamGroup.CatchingUp ? -Memory.MaxOwnStreams : 0; ; index++)
         {
             var key = new Key(watch.Route.Connection, watch.Purpose, group, index, headers, options.Credentials,
                 options.Deadline);
@@ -82,7 +82,7 @@ internal sealed class WatchStreamPool(ClusterConnection cluster)
                 _open[key] = stream = new SharedWatchStream(this, watch, group, retired: () => _open.Remove(key));
             }
 
-            if (index < 0 ? stream.Count == 0 : !stream.IsPaused && (!stream.IsOverdue || index >= SpareStreams))
+            if (index < 0 ? stream.Count == 0 : !stream.IsOverdue || index >= SpareStreams)
             {
                 return stream;
             }

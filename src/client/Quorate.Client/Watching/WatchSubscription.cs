@@ -100,14 +100,6 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     /// <summary>Whether fragments are an option. For a cache, it is quicker to read the range again.</summary>
     public bool MayFragment => purpose != WatchPurpose.Cache;
 
-    /// <summary>
-    /// Whether the client should stop reading the stream until this watch's reader has taken more. The buffer is small, because
-    /// the HTTP/2 window holds the data that follows. An ordinary watch pauses only after it was cancelled once and its reader
-    /// has come back for more. Behind HAProxy, a paused stream blocks its whole connection, so a watch that nobody reads would
-    /// stop all calls of the client.
-    /// </summary>
-    public bool NeedsPause => (Group == CatchingUp ? WasDisplaced : Group.IsIsolated) && UnreadBytes > streams.Memory.SmallBuffer;
-
     /// <summary>Whether the watch is among the settled ones, and is not being moved.</summary>
     public bool IsSettled => Group == Settled && _successor is null;
 
@@ -180,11 +172,6 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
                         streams.Memory.Count(this, 0, -SizeOfOldestMessage());
                     }
 
-                    if (!NeedsPause && !_hasEnded)
-                    {
-                        streams.Memory.Unpause(Stream!);
-                    }
-
                     return true;
                 }
 
@@ -251,11 +238,6 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
         {
             // The successor is ahead, so the current watch has yet to deliver these events.
             watch.Start = Math.Max(watch.Start, response.Events[^1].Kv.ModRevision + 1);
-            if (Stream!.IsPaused)
-            {
-                // The reader is slow again, and the successor would only waste traffic.
-                PostponeMove();
-            }
         }
         else if (watch == _watch && response.Header.Revision + 1 >= _next.AtMove)
         {
