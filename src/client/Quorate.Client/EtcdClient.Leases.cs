@@ -1,4 +1,5 @@
 using Quorate.Client.Connections;
+using Quorate.Client.Leasing;
 using Quorate.Protocol;
 
 namespace Quorate.Client;
@@ -60,6 +61,8 @@ public partial class EtcdClient
     /// </param>
     public virtual async Task<EtcdSession> OpenSessionAsync(TimeSpan? ttl = null, CancellationToken cancellation = default)
     {
+        using IDisposable? hold = (Options.TimeProvider as IJumpingClock)?.Hold();
+
         // The request is safe to repeat. If an earlier attempt created a lease but its response was lost, that lease has no keys
         // and simply expires.
         (LeaseInfo lease, long asked) = await GrantLeaseAsync(ttl ?? TimeSpan.FromSeconds(60), 0, mayRepeat: true, cancellation)
@@ -103,6 +106,7 @@ public partial class EtcdClient
     /// <exception cref="EtcdException">The lease does not exist.</exception>
     public virtual async Task<EtcdSession> ResumeSessionAsync(long lease, CancellationToken cancellation = default)
     {
+        using IDisposable? hold = (Options.TimeProvider as IJumpingClock)?.Hold();
         long asked = Options.TimeProvider.GetTimestamp();
         TimeSpan ttl = await RenewLeaseAsync(lease, cancellation).ConfigureAwait(false) ?? throw EtcdErrors.LeaseNotFound;
         return new EtcdSession(this, Connection.Leases.Keep(lease, ttl, asked)) { IsResumed = true };

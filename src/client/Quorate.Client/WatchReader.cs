@@ -59,7 +59,7 @@ internal sealed class WatchReader : IDisposable
         }
 
         (_client, _wanted, _cancellation, _next) = (client, wanted, cancellation, wanted.StartRevision);
-        _createdAt = client.Options.TimeProvider.GetTimestamp();
+        _createdAt = client.Options.NetworkTime.GetTimestamp();
         ClientTelemetry.Watches.Add(1);
     }
 
@@ -126,7 +126,7 @@ internal sealed class WatchReader : IDisposable
 
     private bool MayReopen => !(NeverResumes && _isStarted);
 
-    private TimeSpan? StartTimeLeft => _isStarted ? null : StartLimit - _client.Options.TimeProvider.GetElapsedTime(_createdAt);
+    private TimeSpan? StartTimeLeft => _isStarted ? null : StartLimit - _client.Options.NetworkTime.GetElapsedTime(_createdAt);
 
     /// <summary>
     /// Waits for the next answer, and for a member if none can be reached. After an answer that cancels the watch, there are no
@@ -275,7 +275,7 @@ internal sealed class WatchReader : IDisposable
 
     private async Task<bool> LimitAsync(Task<bool> next)
     {
-        TimeProvider time = _leaderlessSince is null ? _client.Options.TimeProvider : _client.Options.NetworkTime;
+        TimeProvider time = _client.Options.NetworkTime;
         TimeSpan step = Endpoint.Patience / 2;
         while (_leaderlessSince is { } since ? time.GetElapsedTime(since) < step || !Cluster.Endpoints.PollReady()
             : StartTimeLeft > TimeSpan.Zero || _subscription?.Stream is { IsCreating: true })

@@ -1,12 +1,15 @@
+using Quorate.Client.Leasing;
+
 namespace Quorate.Testing;
 
 /// <summary>
 /// A clock that runs like the clock of the system and can be advanced. Timers that become due fire immediately.
 /// </summary>
-internal sealed class AdvanceableClock : TimeProvider
+internal sealed class AdvanceableClock : TimeProvider, IJumpingClock
 {
     private readonly Lock _lock = new();
     private readonly HashSet<Timer> _timers = [];
+    private readonly HashSet<Holder> _holders = [];
     private long _offset;
 
     public override DateTimeOffset GetUtcNow() => base.GetUtcNow() + TimeSpan.FromTicks(Volatile.Read(ref _offset));
@@ -33,6 +36,43 @@ internal sealed class AdvanceableClock : TimeProvider
         }
 
         Array.ForEach(timers, timer => timer.Shift());
+    }
+
+    public IDisposable Hold()
+    {
+        var holder = new Holder(_holders);
+        lock (_holders)
+        {
+            _holders.Add(holder);
+        }
+
+        return holder;
+    }
+
+    /// <summary>Runs an action, during which nobody can begin to hold the clock. Returns false instead if it is held.</summary>
+    public bool TryRunUnheld(Action action)
+    {
+        lock (_holders)
+        {
+            if (_holders.Count > 0)
+            {
+                return false;
+            }
+
+            action();
+            return true;
+        }
+    }
+
+    private sealed class Holder(HashSet<Holder> holders) : IDisposable
+    {
+        public void Dispose()
+        {
+            lock (holders)
+            {
+                holders.Remove(this);
+            }
+        }
     }
 
     private sealed class Timer : ITimer

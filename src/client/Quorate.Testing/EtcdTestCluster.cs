@@ -22,6 +22,12 @@ public sealed class EtcdTestCluster : IAsyncDisposable
     /// </summary>
     private static readonly TimeSpan s_longestRenewal = TimeSpan.FromSeconds(2);
 
+    /// <summary>
+    /// The longest time to wait for sessions that are opening, for the same reason. Once it has passed, that call of
+    /// <see cref="AdvanceAsync"/> no longer waits for any.
+    /// </summary>
+    private static readonly TimeSpan s_longestOpening = TimeSpan.FromSeconds(10);
+
     private readonly string _directory = Directory.CreateTempSubdirectory("etcd-").FullName;
     private readonly AdvanceableClock _time = new();
     private readonly RestartableMember[] _members;
@@ -134,14 +140,14 @@ public sealed class EtcdTestCluster : IAsyncDisposable
         // so time that passed during an election would not count.
         await WaitAsync(() => _members.Any(member => member.Server?.Member.Leases.IsPrimary == true), s_callTimeout)
             .ConfigureAwait(false);
-        while (time > TimeSpan.Zero)
+        for (bool waitsForOpening = true; time > TimeSpan.Zero;)
         {
-            // Advance only to the next renewal of a lease, and let the member answer it before the time goes further.
-            TimeSpan step = Clients().Select(client => client.Connection.Leases.UntilRenewal).Append(time).Min();
-            step = step > s_pause ? step : s_pause;
-            step = step < time ? step : time;
-            _time.Advance(step);
-            time -= step;
+            if (!waitsForOpening || !await WaitAsync(() => _time.TryRunUnheld(Step), s_longestOpening).ConfigureAwait(false))
+            {
+                waitsForOpening = false;
+                Step();
+            }
+
             await WaitAsync(() => Clients().All(client => client.Connection.Leases.UntilRenewal > TimeSpan.Zero),
                 s_longestRenewal).ConfigureAwait(false);
         }
@@ -152,6 +158,16 @@ public sealed class EtcdTestCluster : IAsyncDisposable
             .ConfigureAwait(false))
         {
             throw new TimeoutException("the cluster does not revoke its expired leases");
+        }
+
+        // Advances only to the next renewal of a lease, so that the member can answer it before the time goes further.
+        void Step()
+        {
+            TimeSpan step = Clients().Select(client => client.Connection.Leases.UntilRenewal).Append(time).Min();
+            step = step > s_pause ? step : s_pause;
+            step = step < time ? step : time;
+            _time.Advance(step);
+            time -= step;
         }
     }
 

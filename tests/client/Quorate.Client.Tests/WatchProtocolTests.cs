@@ -263,6 +263,24 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task The_clock_of_the_leases_does_not_time_out_a_starting_watch()
+    {
+        await using var client = new EtcdClient(_client.Options with { CallTimeout = TimeSpan.FromMinutes(1) });
+        Task<EtcdWatch> starting = client.StartWatchAsync("k");
+        DrivenWatches.Stream stream = await _watches.NextAsync();
+        await stream.ReceiveAsync();
+
+        // The failure makes the watch check whether it has time for another attempt.
+        _time.Advance(TimeSpan.FromMinutes(2));
+        stream.End.SetResult();
+        Task<DrivenWatches.Stream> next = _watches.NextAsync();
+
+        Assert.Same(next, await AdvanceUntilAsync(Task.WhenAny(starting, next)));
+        await (await next).ConfirmAsync((await (await next).DropChecksAsync()).CreateRequest.WatchId, 10);
+        await starting;
+    }
+
+    [Fact]
     public async Task A_stall_that_turns_away_a_new_watch_does_not_interrupt_a_running_one()
     {
         await using EtcdClient patient = _client;

@@ -1,3 +1,5 @@
+using Quorate.Client.Tests;
+
 namespace Quorate.Extensions.Tests;
 
 public sealed class TestClusterTests
@@ -42,6 +44,22 @@ public sealed class TestClusterTests
         await using EtcdLock held = await etcd.Client.LockAsync("l", TimeSpan.FromSeconds(25));
         await etcd.AdvanceAsync(TimeSpan.FromMinutes(15)).WaitAsync(s_limit);
         Assert.False(held.IsLost);
+    }
+
+    [Fact]
+    public async Task Advancing_the_clock_keeps_a_lock_whose_lease_is_just_being_granted()
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        await etcd.Client.PutWithTtlAsync("left", "", TimeSpan.FromMinutes(1));
+        Task? advancing = null;
+        var onGrant = new CallObserver((method, _) =>
+            advancing ??= method == "LeaseGrant" ? etcd.AdvanceAsync(TimeSpan.FromMinutes(2)) : null);
+
+        await using EtcdLock held = await etcd.Connect(options => options with { Interceptors = [onGrant] }).LockAsync("l");
+        await advancing!.WaitAsync(s_limit);
+
+        Assert.False(held.IsLost);
+        Assert.Equal(held.Key, Assert.Single(await etcd.Client.GetPrefixAsync("")).KeyText);
     }
 
     [Fact]

@@ -83,7 +83,8 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     {
         try
         {
-            await RevokeAsync(lease).WaitAsync(connection.Options.CallTimeout ?? s_longestPatience, _time).ConfigureAwait(false);
+            TimeSpan limit = connection.Options.CallTimeout ?? s_longestPatience;
+            await RevokeAsync(lease).WaitAsync(limit, connection.Options.NetworkTime).ConfigureAwait(false);
         }
         catch (TimeoutException)
         {

@@ -116,7 +116,7 @@ internal sealed class EndpointClusterCheck(ClusterConnection client, DirectMembe
         try
         {
             IReadOnlyList<EndpointAddress> addresses = await _resolver.ResolveAsync(endpoint, cancellation)
-                .WaitAsync(direct.Timeout, client.Options.TimeProvider, cancellation).ConfigureAwait(false);
+                .WaitAsync(direct.Timeout, client.Options.NetworkTime, cancellation).ConfigureAwait(false);
             return await Task.WhenAll(addresses.Select(each =>
                 AskAsync(endpoint, addresses.Count > 1 ? ((IPEndPoint)each.Address).Address : null))).ConfigureAwait(false);
         }

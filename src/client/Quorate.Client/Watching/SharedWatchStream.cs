@@ -93,7 +93,7 @@ internal sealed class SharedWatchStream
     /// Whether the member has answered a create request within the last second. It is then working through this stream's create
     /// requests, so a watch that is still unconfirmed should not time out.
     /// </summary>
-    public bool IsCreating => Time.GetElapsedTime(Volatile.Read(ref _answeredAt)) < Endpoint.Patience;
+    public bool IsCreating => _streams.Options.NetworkTime.GetElapsedTime(Volatile.Read(ref _answeredAt)) < Endpoint.Patience;
 
     private TimeProvider Time => _streams.Options.TimeProvider;
 
@@ -208,7 +208,7 @@ internal sealed class SharedWatchStream
         {
             // The call has ended. Give the read loop time to fail the stream first, because the responses that it has yet to read
             // end with a more precise error than this one.
-            await Task.Delay(Endpoint.Patience, Time).ConfigureAwait(false);
+            await Task.Delay(Endpoint.Patience, _streams.Options.NetworkTime).ConfigureAwait(false);
             Fail(error as RpcException);
         }
     }
@@ -219,7 +219,7 @@ internal sealed class SharedWatchStream
         Newest = response.Header?.Revision > Newest.Revision ? response.Header : Newest;
         if (response.Created)
         {
-            Volatile.Write(ref _answeredAt, _receivedAt);
+            Volatile.Write(ref _answeredAt, _streams.Options.NetworkTime.GetTimestamp());
             _creations.Receive(response);
             return;
         }
