@@ -11,7 +11,7 @@ namespace Quorate.Tools.Tests;
 [Collection("console")]
 public sealed class CutOffMemberTests
 {
-    private const string Renewed = "lease 00000000000000ff keepalived with TTL(1)\n";
+    private const string Renewed = "lease 00000000000000ff keepalived with TTL(9)\n";
 
     private static RpcException Denied => new(new Status(StatusCode.PermissionDenied, "etcdserver: permission denied"));
 
@@ -20,10 +20,27 @@ public sealed class CutOffMemberTests
     [InlineData(1)]
     public async Task Lease_keep_alive_continues_at_another_member(int renewalsBeforeCut)
     {
-        (int code, string output, _) = await RunAsync(new Partition(renewalsBeforeCut), "lease", "keep-alive", "ff");
+        (int code, string output, string error) =
+            await RunAsync(new Partition(renewalsBeforeCut), "lease", "keep-alive", "ff", "--command-timeout=1m");
 
         Assert.Equal((0, $"{(renewalsBeforeCut > 0 ? Renewed : "")}lease 00000000000000ff expired or revoked.\n"),
             (code, output));
+        Assert.DoesNotContain("no member has renewed", error);
+    }
+
+    [Theory]
+    [InlineData(0, "1s", "")]
+    [InlineData(1, "1m", "lease 00000000000000ff keepalived with TTL(1)\n")]
+    public async Task Lease_keep_alive_ends_when_no_member_renews(int renewalsBeforeCut, string timeout, string renewals)
+    {
+        await using FakeServer only = await FakeServer.StartAsync(new Leases(new Partition(renewalsBeforeCut) { Ttl = 1 }, 1));
+
+        (int code, string output, string error) = await InProcessEtcdctl
+            .RunAsync([$"--endpoints={only.Endpoint}", $"--command-timeout={timeout}", "lease", "keep-alive", "ff"])
+            .WaitAsync(TimeSpan.FromSeconds(30));
+
+        Assert.Equal((0, $"{renewals}lease 00000000000000ff expired or revoked.\n"), (code, output));
+        Assert.Contains("no member has renewed", error);
     }
 
     [Fact]
@@ -69,6 +86,8 @@ public sealed class CutOffMemberTests
 
         public bool Denies { get; init; }
 
+        public long Ttl { get; init; } = 9;
+
         /// <summary>The revisions of the reads that the other member has received.</summary>
         public List<long> Reads { get; } = [];
 
@@ -94,7 +113,7 @@ public sealed class CutOffMemberTests
             {
                 if (partition.TryServe(member))
                 {
-                    long ttl = partition.IsVictim(member) ? 1 : 0;
+                    long ttl = partition.IsVictim(member) ? partition.Ttl : 0;
                     await responseStream.WriteAsync(
                         ttl == 0 && partition.Denies ? throw Denied : new() { Header = new(), ID = 255, TTL = ttl });
                 }

@@ -195,10 +195,12 @@ internal static class LeaseCommands
                 return ExitCodes.Success;
             }
 
-            await foreach (LeaseKeepAliveResponse response in KeepAsync(client, id).ConfigureAwait(false))
-            {
-                PrintRenewal(context.Printer, response);
-            }
+            await KeepAsync(context, client, id).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            await Console.Error.WriteLineAsync("Warning: the lease counts as expired, because no member has renewed it in time")
+                .ConfigureAwait(false);
         }
         catch (EtcdException error)
         {
@@ -214,30 +216,32 @@ internal static class LeaseCommands
     }
 
     /// <summary>
-    /// Renews a lease three times per TTL, as Go's etcdctl does, and returns the responses until the lease is gone. It keeps
-    /// trying through an outage of any length, because a new leader resets every lease to its full TTL, so the lease may have
-    /// survived.
+    /// Renews a lease three times per TTL, as Go's etcdctl does, and prints the responses until the lease is gone. It gives up
+    /// after one TTL without a renewal, because members that it cannot reach may then let the lease expire.
     /// </summary>
-    private static async IAsyncEnumerable<LeaseKeepAliveResponse> KeepAsync(EtcdClient client, long id)
+    /// <exception cref="OperationCanceledException">No member has renewed the lease in time.</exception>
+    private static async Task KeepAsync(CtlContext context, EtcdClient client, long id)
     {
-        long asked = client.Options.TimeProvider.GetTimestamp();
-        LeaseKeepAliveResponse response = await RenewFirstAsync(client, id).ConfigureAwait(false);
+        // The TTL is unknown until the first response. Go's etcdctl waits for that a second longer than for a connection.
+        double wait = Math.Max(client.Options.ConnectTimeout.TotalMilliseconds + 1000, context.CommandTimeout.TotalMilliseconds);
+        using var limit = new CancellationTokenSource((int)Math.Min(wait, int.MaxValue));
+        LeaseKeepAliveResponse response = await RenewFirstAsync(client, id, limit.Token).ConfigureAwait(false);
         if (response.TTL <= 0)
         {
-            yield break;
+            return;
         }
-
-        yield return response;
 
         // If printing blocks, as on a pipe that nobody reads, the oldest responses are dropped and the renewals continue.
         var responses = Channel.CreateBounded<LeaseKeepAliveResponse>(
             new BoundedChannelOptions(capacity: 16) { FullMode = BoundedChannelFullMode.DropOldest });
-        client.Connection.Leases.Keep(id, TimeSpan.FromSeconds(response.TTL), asked,
-            new RenewalOptions { TrustedPart = null, RenewalsPerTtl = 3, Responses = responses });
-        await foreach (LeaseKeepAliveResponse next in responses.Reader.ReadAllAsync().TakeWhile(next => next.TTL > 0)
-            .ConfigureAwait(false))
+        KeptLease lease = client.Connection.Leases.Keep(id, TimeSpan.FromSeconds(response.TTL),
+            client.Options.TimeProvider.GetTimestamp(), new() { TrustedPart = 1, RenewalsPerTtl = 3, Responses = responses });
+        using CancellationTokenRegistration ending =
+            lease.End.Token.Register(() => responses.Writer.TryComplete(new OperationCanceledException()));
+        await foreach (LeaseKeepAliveResponse next in responses.Reader.ReadAllAsync().Prepend(response)
+            .TakeWhile(next => next.TTL > 0).ConfigureAwait(false))
         {
-            yield return next;
+            PrintRenewal(context.Printer, next);
         }
     }
 
@@ -245,18 +249,18 @@ internal static class LeaseCommands
     /// Renews the lease once, and retries for as long as the errors are transient. The response has the TTL, from which the
     /// interval of the later renewals follows.
     /// </summary>
-    private static async Task<LeaseKeepAliveResponse> RenewFirstAsync(EtcdClient client, long id)
+    private static async Task<LeaseKeepAliveResponse> RenewFirstAsync(EtcdClient client, long id, CancellationToken cancellation)
     {
         var backoff = new Backoff(client.Options.TimeProvider);
         while (true)
         {
             try
             {
-                return await client.RenewLeaseOnceAsync(id).ConfigureAwait(false);
+                return await client.RenewLeaseOnceAsync(id, cancellation).ConfigureAwait(false);
             }
             catch (EtcdException error) when (error.IsTransient)
             {
-                await backoff.PauseAsync(CancellationToken.None).ConfigureAwait(false);
+                await backoff.PauseAsync(cancellation).ConfigureAwait(false);
             }
         }
     }
