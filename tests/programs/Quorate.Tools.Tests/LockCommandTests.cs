@@ -59,6 +59,18 @@ public sealed class LockCommandTests
         Assert.Equal(0, code);
     }
 
+    [Fact]
+    public async Task A_command_succeeds_and_releases_its_lock_after_an_outage()
+    {
+        var keys = new Keys { FailingDeletes = 5 };
+        await using FakeServer server = await FakeServer.StartAsync(keys, new Leases());
+
+        (int code, _, _) = await InProcessEtcdctl.RunAsync(
+            [$"--endpoints={server.Endpoint}", "lock", "door", OperatingSystem.IsWindows() ? "hostname" : "true"]);
+
+        Assert.Equal((0, "door/ff"), (code, keys.Deleted));
+    }
+
     /// <summary>Grants a lease of one second and never renews it. Reports an attempt that comes after twice that time.</summary>
     private sealed class Outage(Action outlasted) : Lease.LeaseBase
     {
@@ -86,6 +98,8 @@ public sealed class LockCommandTests
     {
         public ConcurrentQueue<TxnRequest> Transactions { get; } = [];
 
+        public int FailingDeletes { get; set; }
+
         public string? Deleted { get; private set; }
 
         public override Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
@@ -101,7 +115,7 @@ public sealed class LockCommandTests
 
         public override Task<DeleteRangeResponse> DeleteRange(DeleteRangeRequest request, ServerCallContext context)
         {
-            Deleted = request.Key.ToStringUtf8();
+            Deleted = FailingDeletes-- > 0 ? throw NoAnswer : request.Key.ToStringUtf8();
             return Task.FromResult(new DeleteRangeResponse { Deleted = 1 });
         }
     }

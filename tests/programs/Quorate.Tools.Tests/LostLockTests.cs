@@ -1,4 +1,5 @@
 using Quorate.Client;
+using Quorate.Etcdctl.Commands;
 using Quorate.Testing;
 
 namespace Quorate.Tools.Tests;
@@ -61,6 +62,50 @@ public sealed class LostLockTests : IDisposable
         (int code, _, string error) = await waiting.WaitAsync(TimeSpan.FromMinutes(1));
         Assert.Equal((1, false), (code, File.Exists(Marker)));
         Assert.Contains("session is expired", error);
+    }
+
+    [Fact]
+    public Task A_release_outlasts_an_outage_within_the_TTL() => HoldInOutageAsync(async (cluster, held) =>
+    {
+        Task<bool> releasing = held.ReleaseAsync(CancellationToken.None);
+        await cluster.AdvanceAsync(TimeSpan.FromMinutes(30));
+        await cluster.StartAsync(0);
+
+        Assert.True(await releasing);
+        Assert.Empty(await cluster.Client.GetPrefixAsync("door/"));
+    });
+
+    [Theory]
+    [InlineData(0, false)]
+    [InlineData(61, true)]
+    public Task After_one_TTL_a_release_fails_only_if_the_lease_may_have_expired_before(int minutesBefore, bool fails) =>
+        HoldInOutageAsync(async (cluster, held) =>
+        {
+            await cluster.AdvanceAsync(TimeSpan.FromMinutes(minutesBefore));
+            Task<bool> releasing = held.ReleaseAsync(CancellationToken.None);
+            await cluster.AdvanceAsync(held.Ttl);
+
+            Exception? error = await Record.ExceptionAsync(async () => Assert.True(await releasing));
+            Assert.Equal(fails ? typeof(EtcdException) : null, error?.GetType());
+        });
+
+    [Fact]
+    public Task A_signal_ends_the_wait_for_a_release() => HoldInOutageAsync(async (_, held) =>
+    {
+        using var signal = new CancellationTokenSource();
+        Task<bool> releasing = held.ReleaseAsync(signal.Token);
+        await signal.CancelAsync();
+
+        await Assert.ThrowsAsync<EtcdException>(() => releasing);
+    });
+
+    private static async Task HoldInOutageAsync(Func<EtcdTestCluster, HeldLockOrLeadership, Task> test)
+    {
+        await using EtcdTestCluster cluster = await EtcdTestCluster.StartAsync();
+        await using HeldLockOrLeadership held = await HeldLockOrLeadership.AcquireAsync(cluster.Client, [.. "door"u8], "",
+            ttl: 3600, new() { TrustedPart = null }, CancellationToken.None);
+        await cluster.StopAsync(0);
+        await test(cluster, held).WaitAsync(TimeSpan.FromMinutes(1));
     }
 
     private async Task<(int, string, string)> LoseAsync(bool revokes, string[] words, Action? afterwards = null)

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Leasing;
 using Quorate.Protocol;
@@ -16,8 +17,8 @@ internal sealed class HeldLockOrLeadership : IAsyncDisposable
     private const long DefaultTtl = 60;
 
     /// <summary>
-    /// The time limit for releasing the lock if no signal has asked the command to end. It is long enough to get past a member
-    /// that hangs, or an election.
+    /// The time limit for one call that releases the lock, and the least time for all of them. It is long enough to get past a
+    /// member that hangs, or an election.
     /// </summary>
     private static readonly TimeSpan s_patientTimeout = TimeSpan.FromSeconds(10);
 
@@ -103,23 +104,47 @@ internal sealed class HeldLockOrLeadership : IAsyncDisposable
 
     /// <summary>
     /// Releases the lock by deleting its key. Each holder has a key of its own, so a request that arrives late cannot release the
-    /// lock of a later holder.
+    /// lock of a later holder. It retries for one TTL, after which a working cluster has expired the lease. If the lock was safe
+    /// until this call, it then only warns, because the work under the lock has not failed.
     /// </summary>
-    /// <param name="isHurried">Whether the user has asked the command to end, so that it must not wait for long.</param>
+    /// <param name="hurry">Cancelled when the user asks the command to end, so that it must not wait for long.</param>
     /// <returns>
-    /// False if the lock was lost, which a missing key shows. A missing key does not count if the request was repeated and the
-    /// lease had not expired at the start, because the first attempt may have deleted it.
+    /// False if the lock was lost, which a missing key shows. A missing key does not count if the lease had not expired at the
+    /// start, and an earlier attempt or the expiry may have deleted the key since.
     /// </returns>
-    public async Task<bool> ReleaseAsync(bool isHurried)
+    public async Task<bool> ReleaseAsync(CancellationToken hurry)
     {
         int attempts = 0;
         bool wasSafe = TimeLeft > TimeSpan.Zero;
-        DeleteRangeResponse response = await _client.CallAsync((calls, options) =>
+        TimeProvider time = _client.Options.TimeProvider;
+        var backoff = new Backoff(time);
+        using var limit = new CancellationTokenSource(Ttl > s_patientTimeout ? Ttl : s_patientTimeout, time);
+        using CancellationTokenRegistration hurrying = hurry.Register(() => limit.CancelAfter(s_releaseTimeout));
+        while (!limit.IsCancellationRequested)
         {
-            attempts++;
-            return new KV.KVClient(calls).DeleteRangeAsync(new DeleteRangeRequest { Key = Key }, options);
-        }, isRead: true, timeout: isHurried ? s_releaseTimeout : s_patientTimeout).ConfigureAwait(false);
-        return response.Deleted > 0 || (attempts > 1 && wasSafe);
+            try
+            {
+                DeleteRangeResponse response = await _client.CallAsync((calls, options) =>
+                {
+                    attempts++;
+                    return new KV.KVClient(calls).DeleteRangeAsync(new DeleteRangeRequest { Key = Key }, options);
+                }, isRead: true, limit.Token, s_patientTimeout).ConfigureAwait(false);
+                return response.Deleted > 0 || (wasSafe && (attempts > 1 || TimeLeft <= TimeSpan.Zero));
+            }
+            catch (Exception error) when (error is EtcdException { IsTransient: true } or OperationCanceledException)
+            {
+                await backoff.PauseAsync(limit.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+
+        if (!wasSafe || hurry.IsCancellationRequested)
+        {
+            throw new EtcdException(StatusCode.DeadlineExceeded, "context deadline exceeded");
+        }
+
+        await Console.Error.WriteLineAsync("Warning: no member has released the lock; it ends with its lease")
+            .ConfigureAwait(false);
+        return true;
     }
 
     /// <summary>Revokes the lease.</summary>

@@ -134,7 +134,7 @@ internal static class LockCommands
     {
         try
         {
-            return await held.ReleaseAsync(isHurried: signals.Token.IsCancellationRequested).ConfigureAwait(false);
+            return await held.ReleaseAsync(signals.Token).ConfigureAwait(false);
         }
         catch (EtcdException) when (signals.Token.IsCancellationRequested)
         {
