@@ -1,5 +1,6 @@
 using System.Text;
 using Grpc.Core;
+using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Commands;
 using Quorate.Etcdctl.Output;
@@ -227,8 +228,7 @@ internal static class CtlProgram
     {
         IEnumerable<string> lines = CtlFlags.Define().All
             .Except([CommonFlags.Help, .. ConnectionFlags.OnlyInQuorate])
-            .Select(flag => (flag.Name, Value: flag.Kind == FlagSet.Kind.Endpoints ? $"[{flags.Text(flag.Name)}]"
-                : flags.Text(flag.Name)))
+            .Select(flag => (flag.Name, Value: WithoutSecrets(flag, flags.Text(flag.Name))))
             .Concat(command.Path == "watch"
                 ? ((string[])["watch-key", "watch-range-end"])
                     .Select(name => (Name: name, Value: environment.GetValueOrDefault(ConnectionFlags.Variable(name), "")))
@@ -240,6 +240,15 @@ internal static class CtlProgram
             Console.Error.WriteLine(line);
         }
     }
+
+    private static string WithoutSecrets(FlagSet.Flag flag, string value) => value switch
+    {
+        _ when flag.Kind == FlagSet.Kind.Endpoints =>
+            $"[{string.Join(',', value.Split(',').Select(EffectiveOptions.WithoutUser))}]",
+        not "" when flag == ConnectionFlags.Password || flag == ConnectionFlags.AuthJwtToken => "***",
+        _ when flag == ConnectionFlags.User && value.Split(':', 2) is [var name, _] => $"{name}:***",
+        _ => value,
+    };
 
     private static void Warn(string level, string message, string variable) => Console.Error.WriteLine(
         $"{{\"level\":\"{level}\",\"ts\":\"{DateTime.UtcNow:yyyy-MM-ddTHH:mm:ss.ffffff}Z\",\"caller\":\"etcdctl\","

@@ -277,6 +277,17 @@ public sealed class OutputTests : IAsyncLifetime
         Assert.Contains($"ETCDCTL_ENDPOINTS=[{_server.Endpoint}]\nETCDCTL_HEX=true\n", error, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData("--user=root:secret", "ETCDCTL_USER=root:***\n")]
+    [InlineData("--user=root --password=secret", "ETCDCTL_PASSWORD=***\nETCDCTL_USER=root\n")]
+    [InlineData("--auth-jwt-token=secret", "ETCDCTL_AUTH_JWT_TOKEN=***\n")]
+    public async Task The_debug_flag_hides_passwords_and_tokens(string flags, string expected)
+    {
+        (_, _, string error) = await RunAsync($"get foo --debug {flags}");
+        Assert.Contains(expected, error, StringComparison.Ordinal);
+        Assert.DoesNotContain("secret", error, StringComparison.Ordinal);
+    }
+
     /// <summary>Also checks that etcdctl exits with code 2 if the password is wrong.</summary>
     [Fact]
     public async Task Etcdctl_logs_in_before_the_request_if_the_user_flag_is_set()
