@@ -56,7 +56,8 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
             (byte[])[.. outer.Prefix.Span, .. prefix.Wire.Span]) : prefix.Wire));
 
     /// <summary>
-    /// Reads the list of members from the cluster, and replaces the endpoints of the client by the voters' client URLs.
+    /// Reads the list of members from the cluster, and replaces the endpoints of the client by the voters' client URLs. If all
+    /// given endpoints use TLS, it skips URLs without TLS, and keeps those endpoints while a voter has no other URL.
     /// </summary>
     public virtual Task UseMembersAsync(CancellationToken cancellation = default) =>
         Connection.UseMembersAsync(Options.CallTimeout, cancellation);

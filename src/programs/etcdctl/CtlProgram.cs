@@ -163,7 +163,8 @@ internal static class CtlProgram
 
         try
         {
-            return await command.Run(context).ConfigureAwait(false);
+            int code = await command.Run(context).ConfigureAwait(false);
+            return context.HasSkippedMember ? ExitCodes.Error : code;
         }
         catch (Exception error) when (error is CommandException or EtcdException or RpcException or OperationCanceledException)
         {

@@ -78,7 +78,11 @@ internal sealed class MemberRelayRoute(ConsoleCall call, JsonTranscodedGrpcMetho
         bool isAtEndpoint = cluster.Header.MemberId == target.ID;
         foreach (string url in isAtEndpoint ? endpoints.Concat(target.ClientURLs) : target.ClientURLs.Concat(endpoints))
         {
-            if (await TryAtAsync(url, DirectMemberCalls.OptionsFor(options, url) with { Token = token }) is { } response)
+            if (DirectMemberCalls.OptionsFor(call.Client.Connection, url) is not { } direct)
+            {
+                _reasons.Add($"{url} has no TLS");
+            }
+            else if (await TryAtAsync(url, direct with { Token = token }) is { } response)
             {
                 return response;
             }

@@ -24,6 +24,17 @@ public sealed class DiscoveryTests
         Assert.Equal((10, 7), (found[1].Priority, found[1].Weight));
     }
 
+    [Theory]
+    [InlineData("etcd-client", true)]
+    [InlineData("etcd-client-ssl", false)]
+    public async Task Plain_URLs_of_members_are_allowed_only_if_the_domain_lists_one(string service, bool expected)
+    {
+        using var server = new NameServer(new() { [$"_{service}._tcp.example.org"] = [(0, 0, 1, "a.example.org")] });
+        var resolver = new EndpointResolver(new() { DiscoveryDomain = "example.org" }, server.Lookup);
+        await resolver.ExpandAsync(resolver.Parse([])[0], default);
+        Assert.Equal(expected, resolver.Allows("http://b.example.org:1"));
+    }
+
     [Fact]
     public async Task The_discovery_service_name_is_appended_to_the_SRV_name()
     {

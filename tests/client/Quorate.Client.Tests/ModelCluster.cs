@@ -212,13 +212,15 @@ internal sealed class ModelCluster : ICallTransport
         /// <summary>The index of the last applied entry; null if the member has applied all entries.</summary>
         public ulong? Applied { get; set; }
 
+        public string[] ClientUrls { get; set; } = [$"http://10.0.0.{host}:2379"];
+
         public Member Message => new()
         {
             ID = id,
             Name = Name,
             IsLearner = IsLearner,
             PeerURLs = { PeerUrl(host) },
-            ClientURLs = { Name.Length > 0 ? [$"http://10.0.0.{host}:2379"] : Array.Empty<string>() },
+            ClientURLs = { Name.Length > 0 ? ClientUrls : [] },
         };
     }
 

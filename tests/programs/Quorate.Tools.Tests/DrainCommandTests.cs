@@ -1,6 +1,4 @@
 using Grpc.Core;
-using Quorate.Client.Connections;
-using Quorate.Client.Members;
 using Quorate.Client.Tests;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
@@ -24,18 +22,6 @@ public sealed class DrainCommandTests
             [$"--endpoints={first.Endpoint}", .. flags, "member", "drain", "h1"]);
 
         Assert.Equal((0, "h1 has no seat, and can be destroyed\n"), (code, output));
-    }
-
-    [Theory]
-    [InlineData("https://group:2379", "https://h2:2379", "secret")]
-    [InlineData("https://group:2379", "http://h2:2379", null)]
-    [InlineData("http://group:2379", "http://h2:2379", "secret")]
-    public async Task The_password_goes_without_TLS_only_if_an_endpoint_does(string endpoint, string url, string? password)
-    {
-        await using var client = new ClusterConnection(new() { Endpoints = [endpoint], User = "root", Password = "secret" });
-        await using var calls = new DirectMemberCalls(client) { LogsIn = true };
-
-        Assert.Equal(password, calls.OptionsAt(url).Password);
     }
 
     /// <summary>The only voter of a cluster. If it has a successor, it is gone after its first response to a drain.</summary>

@@ -267,14 +267,15 @@ internal class ClusterConnection : IAsyncDisposable
     }
 
     /// <summary>
-    /// Reads the list of members from the cluster, and makes the voters' client URLs the endpoints, if there are any.
+    /// Reads the list of members from the cluster, and makes the voters' allowed client URLs the endpoints, if there are any.
     /// </summary>
     public async Task UseMembersAsync(TimeSpan? timeout, CancellationToken cancellation)
     {
         MemberListResponse response = await CallAsync(new MemberListRequest(), static (calls, options, request) =>
             new Cluster.ClusterClient(calls).MemberListAsync(request, options), isRead: true, timeout, cancellation)
             .ConfigureAwait(false);
-        string[] urls = [.. response.Members.Where(member => !member.IsLearner).SelectMany(member => member.ClientURLs)];
+        string[] urls = Endpoints.Resolver
+            .EndpointsOf([.. response.Members.Where(member => !member.IsLearner).Select(member => member.ClientURLs)]);
         if (urls.Length > 0)
         {
             string found = string.Join(", ", urls.Order(StringComparer.Ordinal));

@@ -28,10 +28,13 @@ internal sealed class EndpointPool : IDisposable
     public EndpointPool(EtcdClientOptions options, ClientLog log, EndpointResolver? resolver = null)
     {
         (_options, _log, _names) = (options, log, options.Endpoints);
-        _book = new EndpointDnsTracker(options, resolver ?? new EndpointResolver(options), log, Use,
+        Resolver = resolver ?? new EndpointResolver(options);
+        _book = new EndpointDnsTracker(options, Resolver, log, Use,
             address => _endpoints.Any(each => each.Address == address && each.IsConnected));
         _book.Use(_names);
     }
+
+    public EndpointResolver Resolver { get; }
 
     public int Count => _endpoints.Length;
 

@@ -12,6 +12,25 @@ internal sealed class EndpointResolver(EtcdClientOptions options, ILookupClient?
     /// <summary>A placeholder that represents the discovery domain until its SRV records are resolved.</summary>
     private static readonly EndpointAddress s_domain = new(new Uri("dns://srv-records"), new DnsEndPoint("srv-records", 0), "");
 
+    private volatile bool _hasPlainRecords;
+
+    /// <summary>
+    /// Whether the client may use a URL that a member advertises. One without TLS is allowed only if the user has given such an
+    /// endpoint too, directly or in the domain's records. Otherwise passwords, tokens and values would lose their encryption.
+    /// </summary>
+    public bool Allows(string url) =>
+        !IsPlain(url) || (options.DiscoveryDomain is null ? options.Endpoints.Any(IsPlain) : _hasPlainRecords);
+
+    /// <summary>Whether a member advertises URLs, but none that the client may use.</summary>
+    public bool RefusesAll(IReadOnlyCollection<string> urls) => urls.Count > 0 && !urls.Any(Allows);
+
+    /// <summary>
+    /// Returns the allowed URLs of some members. The given endpoints stand in for members that have none, because they may lead
+    /// there through a load balancer that ends TLS.
+    /// </summary>
+    public string[] EndpointsOf(IReadOnlyList<IReadOnlyCollection<string>> members) =>
+        [.. members.SelectMany(urls => urls).Where(Allows).Union(members.Any(RefusesAll) ? options.Endpoints : [])];
+
     /// <summary>Returns the endpoints without resolving them. A discovery domain replaces them all.</summary>
     /// <exception cref="ArgumentException">An endpoint is malformed.</exception>
     public IReadOnlyList<EndpointAddress> Parse(IEnumerable<string> endpoints) => options.DiscoveryDomain is not null ? [s_domain]
@@ -32,6 +51,7 @@ internal sealed class EndpointResolver(EtcdClientOptions options, ILookupClient?
         {
             IReadOnlyList<SrvMemberAddress> targets = await SrvDiscovery
                 .FindClientsAsync(options.DiscoveryDomain!, options.DiscoveryService, cancellation, lookup).ConfigureAwait(false);
+            _hasPlainRecords = targets.Any(target => IsPlain(target.Url));
             return [.. targets.Select(target => Parse(target.Url, target.Priority))];
         }
 
@@ -46,6 +66,14 @@ internal sealed class EndpointResolver(EtcdClientOptions options, ILookupClient?
     {
         EndpointAddress address = Parse(endpoint, priority: 0);
         return IsName(address) ? await ExpandAsync(address, cancellation).ConfigureAwait(false) : [address];
+    }
+
+    private bool IsPlain(string url)
+    {
+        // A malformed URL is never dialed, and gets its own error.
+        url = EffectiveOptions.WithoutUser(url);
+        return ClientEndpoint.GetValidationError(url) is null
+            && !FileTlsOptions.ParseEndpoint(url, options.Tls).UsesTls(options.Tls is not null);
     }
 
     private EndpointAddress Parse(string endpoint, int priority)

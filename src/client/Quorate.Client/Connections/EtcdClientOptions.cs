@@ -51,7 +51,7 @@ public sealed record EtcdClientOptions
 
     /// <summary>
     /// The interval at which the client reads the list of members and uses the voters' client URLs as endpoints, also while it
-    /// makes no calls; null or zero to keep the endpoints.
+    /// makes no calls; null or zero to keep the endpoints. If all given endpoints use TLS, it skips URLs without TLS.
     /// </summary>
     public TimeSpan? MemberRefresh { get; init; }
 

@@ -96,7 +96,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             ? [new Contact { MemberId = sender, IsConnected = true, Report = report }, .. report.Contacts] : [];
     }
 
-    private static MemberObservation Observe(Member member, List<Answer> answers, Contact[] heard, ulong leader)
+    private MemberObservation Observe(Member member, List<Answer> answers, Contact[] heard, ulong leader)
     {
         Answer? own = answers.Find(each => each.Id == member.ID);
         StatusResponse? status = own?.Status;
@@ -127,6 +127,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             condition)
         {
             IsLeader = member.ID == leader,
+            LacksTls = client.Endpoints.Resolver.RefusesAll(member.ClientURLs),
             HasDiverged = own is { HasDiverged: true },
             LastContact = silence is { } milliseconds ? TimeSpan.FromMilliseconds(milliseconds) : null,
             AppliedIndex = status?.RaftAppliedIndex,

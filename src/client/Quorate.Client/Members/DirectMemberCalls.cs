@@ -2,7 +2,6 @@ using System.Net;
 using Grpc.Core;
 using Microsoft.Extensions.Logging.Abstractions;
 using Quorate.Client.Connections;
-using Quorate.Transport;
 
 namespace Quorate.Client.Members;
 
@@ -49,30 +48,20 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
     }
 
     /// <summary>Returns the options for a connection to one URL, without a user or a token.</summary>
-    public static EtcdClientOptions OptionsFor(EtcdClientOptions options, string url) => options with
-    {
-        Endpoints = [EffectiveOptions.WithoutUser(url)],
-        DiscoveryDomain = null,
-        MemberRefresh = null,
-        WaitsForMember = false,
-        User = null,
-        Password = null,
-        Token = null,
-        LoggerFactory = NullLoggerFactory.Instance,
-    };
-
-    /// <summary>
-    /// Returns the options for this object's connection to one URL. A member may advertise a plain URL beside one with TLS, so
-    /// the password goes without TLS only if the user has given such an endpoint too.
-    /// </summary>
-    public EtcdClientOptions OptionsAt(string url)
-    {
-        EtcdClientOptions own = client.Options;
-        EtcdClientOptions options = OptionsFor(own, url) with { Token = LogsIn ? client.Token : null };
-        bool UsesTls(string endpoint) => ClientEndpoint.Parse(endpoint).UsesTls(hasTlsOptions: own.Tls is not null);
-        return LogsIn && (UsesTls(options.Endpoints[0]) || (own.DiscoveryDomain is null && !own.Endpoints.All(UsesTls)))
-            ? options with { User = own.User, Password = own.Password } : options;
-    }
+    /// <returns>Null if the client may not use the URL (see <see cref="EndpointResolver.Allows"/>).</returns>
+    public static EtcdClientOptions? OptionsFor(ClusterConnection client, string url) => !client.Endpoints.Resolver.Allows(url)
+        ? null
+        : client.Options with
+        {
+            Endpoints = [EffectiveOptions.WithoutUser(url)],
+            DiscoveryDomain = null,
+            MemberRefresh = null,
+            WaitsForMember = false,
+            User = null,
+            Password = null,
+            Token = null,
+            LoggerFactory = NullLoggerFactory.Instance,
+        };
 
     public async ValueTask DisposeAsync()
     {
@@ -95,7 +84,14 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
                 return known;
             }
 
-            return _connections[(url, address)] = new ClusterConnection(OptionsAt(url) with
+            EtcdClientOptions options = OptionsFor(client, url)
+                ?? throw new EtcdException(StatusCode.Unavailable, $"{url} was not called, because it has no TLS");
+            if (LogsIn)
+            {
+                options = options with { Token = client.Token, User = client.Options.User, Password = client.Options.Password };
+            }
+
+            return _connections[(url, address)] = new ClusterConnection(options with
             {
                 Lookup = address is null ? client.Options.Lookup : (_, _) => Task.FromResult<IPAddress[]>([address]),
             });

@@ -12,7 +12,7 @@ namespace Quorate.Client.Members;
 /// </summary>
 internal sealed class EndpointClusterCheck(ClusterConnection client, DirectMemberCalls direct, CancellationToken cancellation)
 {
-    private readonly EndpointResolver _resolver = new(client.Options);
+    private readonly EndpointResolver _resolver = client.Endpoints.Resolver;
 
     /// <summary>
     /// Asks all members for their state, and adds a concern to the resulting health report (the verdict) for each of the client's

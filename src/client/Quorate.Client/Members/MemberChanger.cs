@@ -180,7 +180,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     /// Removes the old member, which is not up, before its successor exists. The silence must have lasted, and the other voters
     /// that are up must form a quorum. The old member may only be unreachable from this client, so the other members must also
     /// have lost contact with it. That last check is skipped if the successor cannot be added first and the cluster would still
-    /// tolerate a further failure after the removal.
+    /// tolerate a further failure after the removal, unless this client could not ask the old member for lack of TLS.
     /// </summary>
     private async Task RemoveIfDeadAsync(MemberObservation old)
     {
@@ -194,7 +194,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         {
             Wait($"{old.Label} does not respond; confirming that it is down");
         }
-        else if (old.Condition == MemberCondition.Down || (spare > 0 && !canAdd)
+        else if (old.Condition == MemberCondition.Down || (spare > 0 && !canAdd && !old.LacksTls)
             || await KeepsRefusingToAddAsync(old, canAdd).ConfigureAwait(false))
         {
             await RemoveAsync(old).ConfigureAwait(false);
@@ -244,7 +244,11 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
 
     private Task AwaitStart(MemberObservation? old, MemberObservation? absent)
     {
-        if (absent is { ClientUrls.Count: > 0 })
+        if (absent is { LacksTls: true, Condition: MemberCondition.Silent })
+        {
+            Wait($"the new member {absent.Label} cannot be asked: {MemberObservation.NoTlsReason}");
+        }
+        else if (absent is { ClientUrls.Count: > 0 })
         {
             Wait($"the new member {absent.Label} does not respond at {string.Join(',', absent.ClientUrls)}");
         }

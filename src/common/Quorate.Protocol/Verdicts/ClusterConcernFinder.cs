@@ -114,6 +114,13 @@ internal static class ClusterConcernFinder
 
     private static Concern Absent(ClusterVerdict cluster, MemberObservation member)
     {
+        if (member is { Condition: MemberCondition.Silent, LacksTls: true }
+            && !cluster.Members.SelectMany(each => each.Report.Contacts).Any(each => each.MemberId == member.Id))
+        {
+            return new Concern(ConcernKind.Other, member.Id, $"{member.Label} was not asked, and so does not count as up: "
+                + $"{MemberObservation.NoTlsReason}. Let it advertise an https URL, or add its URL to the endpoints");
+        }
+
         string peers = string.Join(',', member.PeerUrls);
         bool hasOtherData = cluster.Members.SelectMany(each => each.Findings)
             .Any(each => each.Kind == ConcernKind.OtherCluster && each.MemberId == member.Id);
@@ -140,7 +147,8 @@ internal static class ClusterConcernFinder
             MemberCondition.Unstarted => $"has never started. Start it with the peer URL {peers}",
             MemberCondition.Isolated => $"runs without this leader. Check the network between {peers} and the other members",
             MemberCondition.Behind => "runs, but does not keep up with the others. If this persists, check its disk and its log",
-            MemberCondition.Silent => $"does not respond at {string.Join(',', member.ClientUrls)}. If it is down, start it",
+            MemberCondition.Silent when !member.LacksTls =>
+                $"does not respond at {string.Join(',', member.ClientUrls)}. If it is down, start it",
             _ => $"is not connected at {peers}{error}. Start it, or repair its network",
         };
         bool isUnstarted = member.Condition == MemberCondition.Unstarted;

@@ -15,8 +15,8 @@ public enum MemberCondition
     Isolated,
 
     /// <summary>
-    /// The member does not answer the client that computes the verdict. Whether its peers reach it is unknown, because the leader
-    /// has not reported that. Go etcd never does.
+    /// The member does not answer the client that computes the verdict, or that client requires TLS and cannot ask it. Whether
+    /// its peers reach it is unknown, because the leader has not reported that. Go etcd never does.
     /// </summary>
     Silent,
 

@@ -10,6 +10,9 @@ namespace Quorate;
 public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls,
     bool IsLearner, MemberCondition Condition)
 {
+    /// <summary>Why a client does not ask a member that <see cref="LacksTls"/>.</summary>
+    internal const string NoTlsReason = "it has no client URL with TLS, and all given endpoints use TLS";
+
     public bool IsLeader { get; init; }
 
     /// <summary>Whether the member serves no clients because its keys differ from those of a majority. It still votes.</summary>
@@ -61,6 +64,9 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     /// The member's report about itself and its peers; empty if there is none. Observations share it, so it must not be changed.
     /// </summary>
     internal ContactListResponse Report { get; private init; } = new();
+
+    /// <summary>Whether the observer has not used the member's client URLs, because none of them has TLS.</summary>
+    internal bool LacksTls { get; init; }
 
     internal SecretReport? Secret { get => field ?? Report.Secret; init; }
 

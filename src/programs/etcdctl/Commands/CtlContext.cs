@@ -33,6 +33,9 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     /// <summary>The number of arguments before a double dash; -1 if there was none.</summary>
     public int Dashes => dashes;
 
+    /// <summary>Whether --cluster has left out a member, so that the command fails even if the others succeed.</summary>
+    public bool HasSkippedMember { get; set; }
+
     public bool IsHex => flags.Get(CtlFlags.Hex);
 
     public string Format => flags.Get(CommonFlags.Format);

@@ -100,7 +100,10 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
         }
 
         var request = new DrainRequest { Name = name, ClusterId = _list.Header.ClusterId, WasKnown = _wasKnown };
-        string reason = "no leader responds";
+        Member? unasked = _list.Members
+            .FirstOrDefault(member => !member.IsLearner && client.Connection.Endpoints.Resolver.RefusesAll(member.ClientURLs));
+        string reason = "no leader responds"
+            + (unasked is null ? "" : $"; {unasked.Name} was not asked: {MemberObservation.NoTlsReason}");
         Task<DrainResponse>[] asked = [.. Urls().Select(url => direct.CallAsync(url,
             (calls, options) => new Contacts.ContactsClient(calls).DrainAsync(request, options), CancellationToken.None))];
         await foreach (Task<DrainResponse> call in Task.WhenEach(asked).ConfigureAwait(false))

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using Google.Protobuf;
 using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol;
@@ -42,7 +43,22 @@ internal static class EndpointCommands
         {
             await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
             IReadOnlyList<MemberInfo> members = await client.ListMembersAsync().ConfigureAwait(false);
-            return [.. members.SelectMany(member => member.ClientUrls)];
+            IEnumerable<string> urls = members.SelectMany(member => member.ClientUrls);
+            if (client.Options is { User: null, Token: null })
+            {
+                // Without a login, these commands send nothing secret, so they visit every URL as etcd's do.
+                return [.. urls];
+            }
+
+            EndpointResolver resolver = client.Connection.Endpoints.Resolver;
+            foreach (MemberInfo member in members.Where(member => resolver.RefusesAll(member.ClientUrls)))
+            {
+                context.HasSkippedMember = true;
+                await Console.Error.WriteLineAsync($"Member {member.Id:x} was not asked: {MemberObservation.NoTlsReason}")
+                    .ConfigureAwait(false);
+            }
+
+            return [.. urls.Where(resolver.Allows)];
         }
         catch (EtcdException error)
         {

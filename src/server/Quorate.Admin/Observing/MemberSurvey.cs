@@ -20,7 +20,9 @@ internal static class MemberSurvey
         MemberListResponse list = await ClusterObserver.ListMembersAsync(client, cancellation).ConfigureAwait(false);
         Dictionary<ulong, T> responses = [];
         Dictionary<string, EtcdException> errors = [];
-        string[] urls = [.. list.Members.SelectMany(member => member.ClientURLs).Concat(client.Options.Endpoints).Distinct()];
+        EndpointResolver resolver = client.Endpoints.Resolver;
+        string[] urls =
+            [.. list.Members.SelectMany(member => member.ClientURLs).Where(resolver.Allows).Union(client.Options.Endpoints)];
 
         // Several members may share the URL of a load balancer. Each round opens new connections, which may lead to members that
         // have not responded yet.
@@ -51,6 +53,7 @@ internal static class MemberSurvey
         {
             _ when responses.ContainsKey(member.ID) => "",
             { ClientURLs: [] } => "it has not started",
+            _ when resolver.RefusesAll(member.ClientURLs) => MemberObservation.NoTlsReason,
             _ => errors.Where(each => Has(member, each.Key)).Select(each => TextOf(each.Value))
                 .FirstOrDefault("its client URL leads to another member"),
         };

@@ -35,7 +35,7 @@ internal sealed class JoinNetwork : IJoinNetwork
     private readonly JoinFlags _flags;
     private readonly OwnIdsExpectedByPeers _calls;
     private readonly ConnectionFlagValues _tls;
-    private readonly bool _allowsPlainLogin;
+    private readonly EndpointResolver _given;
     private readonly ConcurrentDictionary<JoinEndpoint, string?> _tokens = new();
 
     /// <summary>
@@ -49,7 +49,7 @@ internal sealed class JoinNetwork : IJoinNetwork
     /// <exception cref="IOException">A file cannot be read.</exception>
     public JoinNetwork(JoinFlags flags, IReadOnlyList<EtcdUrl> urls, FileTlsOptions? tls, OwnIdsExpectedByPeers calls)
     {
-        (_flags, _calls, _allowsPlainLogin) = (flags, calls, urls.Any(url => !url.IsTls));
+        (_flags, _calls, _given) = (flags, calls, new(new() { Endpoints = [.. urls.Select(url => url.Text)] }));
         _tls = new ConnectionFlagValues { Tls = tls };
         _ = ReadPassword();
     }
@@ -254,10 +254,10 @@ internal sealed class JoinNetwork : IJoinNetwork
         || error.Message.StartsWith("auth: ", StringComparison.Ordinal);
 
     /// <summary>
-    /// Whether the password may be sent to an endpoint. Members can announce URLs without TLS, and the password goes to such a
-    /// URL only if the operator has put one without TLS into --join too.
+    /// Whether the password may be sent to an endpoint. Calls without it go to any URL, because they carry no secret, and a
+    /// joining member must not overlook a running cluster.
     /// </summary>
-    private bool MayLogIn(JoinEndpoint endpoint) => _flags.User.Value.Length > 0 && (_allowsPlainLogin || UsesTls(endpoint));
+    private bool MayLogIn(JoinEndpoint endpoint) => _flags.User.Value.Length > 0 && _given.Allows(endpoint.Url);
 
     private Task<T> CallAsync<T>(JoinEndpoint endpoint, Func<Cluster.ClusterClient, CallOptions, AsyncUnaryCall<T>> call,
         TimeSpan timeout, CancellationToken cancellation) =>
