@@ -7,6 +7,7 @@ internal static class OpenSslReason
 {
     public const int NoSharedCipher = 193;
     public const int NoPeerCertificate = 199;
+    public const int NoApplicationProtocol = 235;
     public const int UnsupportedProtocol = 258;
     public const int UnexpectedEof = 294;
 

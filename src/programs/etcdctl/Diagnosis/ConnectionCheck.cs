@@ -21,6 +21,9 @@ internal static class ConnectionCheck
     private const string NoGrpc = "the server does not speak gRPC: use the client port (usually 2379), not the peer port, "
         + "or see whether the member still waits with --join";
 
+    private const string NoHandshake = "the server closes the connection before the TLS handshake: see whether the member still "
+        + "waits with --join, or whether a load balancer has no running member";
+
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(2);
 
     /// <summary>The first bytes of an HTTP/2 client: the preface and an empty settings frame (RFC 9113 §3.4).</summary>
@@ -128,17 +131,16 @@ internal static class ConnectionCheck
             // In TLS 1.3, the client's handshake ends before the server has checked the client's certificate. A refusal therefore
             // shows only in the server's next message, which this write and read wait for.
             await secure.WriteAsync(s_greeting, limit).ConfigureAwait(false);
-            byte[] answer = new byte[4];
-            if (await secure.ReadAtLeastAsync(answer, answer.Length, throwOnEndOfStream: false, limit).ConfigureAwait(false) > 0)
+            if (await secure.ReadAsync(new byte[1], limit).ConfigureAwait(false) > 0)
             {
-                bool speaks = secure.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2 && answer[^1] == SettingsFrame;
-                return (speaks ? null : NoGrpc, hasCertificate);
+                return (secure.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2 ? null : NoGrpc, hasCertificate);
             }
         }
         catch (Exception error) when (error is AuthenticationException or IOException)
         {
             text = TlsAlert.Of(error) ?? error.GetBaseException().Message;
             refused ??= TlsAlert.CodeOf(error) == TlsAlert.NoApplicationProtocol ? NoGrpc : null;
+            refused ??= !hasCertificate && error is IOException && TlsAlert.Of(error) is null ? NoHandshake : null;
         }
 
         if (options.ClientCertificateContext?.TargetCertificate is { } own && own.NotAfter < DateTime.Now)

@@ -32,10 +32,7 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
     private readonly IReadOnlyList<TlsCipherSuite> _suites = CipherSuiteNames.Parse(tls.CipherSuites);
     private readonly RejectionLogLimiter _repeated = new(TimeProvider.System);
 
-    /// <summary>
-    /// Whether clients that speak only HTTP/2 get an <see cref="Http2Refusal"/>. After a failed handshake, some would not try
-    /// another member.
-    /// </summary>
+    /// <summary>Whether the listener refuses HTTP/2 on purpose, so that attempts at it are not worth a warning.</summary>
     public bool RefusesHttp2 { get; init; }
 
     /// <summary>
@@ -72,6 +69,7 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
         var attempt = new TlsHandshakeState { Caller = connection.RemoteEndPoint, Memory = memory };
         TlsHandshakeState.Current.Value = attempt;
         connection.Items[typeof(TlsHandshakeState)] = attempt;
+        connection.Transport = RefusesHttp2 ? new AlpnAlertFilter(connection.Transport) : connection.Transport;
         IDuplexPipe transport = connection.Transport;
         if (tls.DemandsCertificate)
         {
@@ -121,7 +119,6 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
         return new SslServerAuthenticationOptions
         {
             ServerCertificateContext = ReadOwnCertificate(),
-            ApplicationProtocols = RefusesHttp2 ? [SslApplicationProtocol.Http11, SslApplicationProtocol.Http2] : null,
             EnabledSslProtocols = TlsVersions.Available(tls.Protocols),
             CipherSuitesPolicy = CipherSuiteNames.ToPolicy(_suites),
             ClientCertificateRequired = tls.DemandsCertificate,
@@ -207,11 +204,6 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
         if (attempt.Refusal is null)
         {
             attempt.IsAdmitted = true;
-            if (RefusesHttp2 && attempt.Stream?.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2)
-            {
-                next = Http2Refusal.SendAsync;
-            }
-
             await (attempt.Registration is var (known, chain) ? ServeWhileTrustedAsync(connection, next, known, chain)
                 : next(connection)).ConfigureAwait(false);
         }
@@ -259,8 +251,11 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
 
         fields.Add(("error", attempt.Reason));
 
-        // Port scanners and health checks open and close connections without a handshake. Log that at debug level only.
-        bool isQuiet = attempt.WasAbandoned || (side == "peer" && _repeated.IsRepeated(attempt));
+        // Port scanners and health checks open and close connections without a handshake, and some listeners refuse HTTP/2 on
+        // purpose. Log both cases at debug level only.
+        bool isExpected = attempt.WasAbandoned
+            || (RefusesHttp2 && OpenSslReason.Of(attempt.Failure) == OpenSslReason.NoApplicationProtocol);
+        bool isQuiet = isExpected || (side == "peer" && _repeated.IsRepeated(attempt));
         log.Write(isQuiet ? LogLevel.Debug : LogLevel.Warn, $"rejected connection on {side} endpoint", fields);
     }
 }
