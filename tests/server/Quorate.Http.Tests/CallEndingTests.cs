@@ -95,20 +95,6 @@ public sealed class CallEndingTests : CallTestBase
         Assert.Equal((failure, sendsAway), CallEnding.Of(failure, isStream: true, hasWritten: false));
     }
 
-    [Theory]
-    [InlineData("grpc-node-js/1.14.7", "token", 3)]
-    [InlineData("grpc-node-js/1.14.7", "other", 0)]
-    [InlineData("grpc-go/1.81.0", "token", 0)]
-    public async Task Only_a_watch_that_cannot_renew_its_token_delays_a_stop(string agent, string field, int seconds)
-    {
-        var head = new TaskCompletionSource<RequestHead>(TaskCreationOptions.RunContinuationsAsynchronously);
-        await BeginAsync(only: Endless((_, _, call) => Task.FromResult(head.TrySetResult(((GrpcCall)call).Stream.Head))));
-
-        await OpenAsync(1, "/etcdserverpb.Watch/Watch", ("user-agent", agent), (field, "value"));
-
-        Assert.Equal(TimeSpan.FromSeconds(seconds), CallEnding.GraceOf(await head.Task));
-    }
-
     private StreamingGrpcMethod<PutRequest, PutRequest> Endless(DuplexStreamingServerMethod<PutRequest, PutRequest> handler)
     {
         Service.AreLongLived = true;

@@ -194,18 +194,8 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     /// <summary>Raises <see cref="Progressed"/>.</summary>
     public void NoteProgress() => Progressed?.Invoke();
 
-    /// <summary>Cancels <see cref="Stopping"/>, at once or after a delay.</summary>
-    public void NoteStopping(TimeSpan delay)
-    {
-        if (delay > TimeSpan.Zero)
-        {
-            StoppingSource.CancelAfter(delay);
-        }
-        else
-        {
-            StoppingSource.Cancel();
-        }
-    }
+    /// <summary>Cancels <see cref="Stopping"/>.</summary>
+    public void NoteStopping() => StoppingSource.Cancel();
 
     public virtual void Dispose() => _ended?.Dispose();
 

@@ -40,14 +40,6 @@ internal static class CallEnding
         _ => (failure, isStream && IsAboutThisMember(failure)),
     };
 
-    /// <summary>Returns how long a watch stream still runs after a stopping server has sent its GOAWAY.</summary>
-    /// <remarks>
-    /// The next member may not know the stream's token. Other clients then log in again, but Node's etcd3 does that only in unary
-    /// calls, and gives up its watches. etcd's slow stop gives it the time for such a call.
-    /// </remarks>
-    public static TimeSpan GraceOf(RequestHead head) => head is { Token: not null, Path: "/etcdserverpb.Watch/Watch" }
-        && head.Find("user-agent")?.Contains("grpc-node", StringComparison.Ordinal) == true ? TimeSpan.FromSeconds(3) : default;
-
     private static bool IsAboutThisMember(Status failure) => failure.StatusCode == StatusCode.Unavailable
         && (EtcdErrors.KindOf(failure.Detail) == EtcdErrorKind.MemberDiverged
             || failure.Detail.EndsWith(EtcdErrors.SpaceWaitText, StringComparison.Ordinal));

@@ -405,7 +405,7 @@ internal sealed class Http2Connection
 
         foreach (Http2Stream stream in streams)
         {
-            stream.Call?.NoteStopping(CallEnding.GraceOf(stream.Head));
+            stream.Call?.NoteStopping();
         }
     }
 

@@ -1,6 +1,8 @@
 using Grpc.Core;
+using Microsoft.Extensions.Time.Testing;
 using Quorate.Protocol;
 using Quorate.Protocol.Elections;
+using Quorate.Server.Api.Services;
 using static Quorate.Server.Tests.Api.Calls;
 using Permission = Quorate.Protocol.Authentication.Permission;
 
@@ -115,6 +117,19 @@ public sealed class WatchRightsTests : IAsyncLifetime
         RpcException error = await Assert.ThrowsAsync<RpcException>(
             () => observed.ResponseStream.MoveNext(default).WaitAsync(TimeSpan.FromSeconds(20)));
         Assert.Contains("password", error.Status.Detail);
+    }
+
+    [Fact]
+    public void Only_Node_gets_time_to_replace_an_unknown_token_and_not_for_ever()
+    {
+        const string Node = "grpc-node-js/1.14.7";
+        var time = new FakeTimeProvider();
+        var grace = new UnknownTokenGrace(time);
+        Assert.Equal((true, true, false), (grace.Covers(Node, "a"), grace.Covers(Node, "a"), grace.Covers("grpc-java", "a")));
+
+        time.Advance(TimeSpan.FromSeconds(10));
+
+        Assert.Equal((false, true), (grace.Covers(Node, "a"), grace.Covers(Node, "b")));
     }
 
     private void Enable()

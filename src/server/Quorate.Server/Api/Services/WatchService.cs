@@ -23,6 +23,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
     private const int RequestCost = 4;
 
     private readonly WatchPermissions _permissions = new(services.Member.Auth, services.Accounts.Supervisor);
+    private readonly UnknownTokenGrace _grace = new(services.Member.Options.Time);
 
     public override Task Watch(IAsyncStreamReader<WatchRequest> requestStream,
         IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context) =>
@@ -167,7 +168,15 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         catch (EtcdException error)
         {
             services.Calls.KeepRefusal(ServiceContext.OriginOf(context), request, error);
-            stream.Refuse(WatchPermissions.ReasonOf(error));
+            if (error.Kind == EtcdErrorKind.InvalidAuthToken && stream.Count == 0 && request.StartRevision > 0
+                && _grace.Covers(CallMetadata.ValueOf(context, "user-agent"), CallMetadata.TokenOf(context)))
+            {
+                stream.Fail(error);
+            }
+            else
+            {
+                stream.Refuse(WatchPermissions.ReasonOf(error));
+            }
         }
 
         span?.Dispose();
