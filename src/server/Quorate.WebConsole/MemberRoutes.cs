@@ -40,7 +40,8 @@ internal static class MemberRoutes
     {
         MemberInfo[] members = Sort((await ReadMembersAsync(call)).Members);
         IEnumerable<string> urls = members.Where(member => !member.IsLearner)
-            .SelectMany(member => DialableUrls.Of(member.ClientUrls, member.PeerUrls));
+            .SelectMany(member => call.Client.Connection.Endpoints.Resolver.JoinUrlsOf(member.ClientUrls, member.PeerUrls))
+            .Distinct();
         return new JsonObject { ["command"] = HealthVerdictJson.Texts(ReadNewcomer(call, members).JoinCommand(urls)) };
     }
 

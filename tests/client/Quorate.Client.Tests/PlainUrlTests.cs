@@ -50,6 +50,17 @@ public sealed class PlainUrlTests
         Assert.Empty(cluster.Changes);
     }
 
+    [Fact]
+    public void A_suggested_join_command_has_no_plain_URL()
+    {
+        ModelCluster cluster = WithPlainLastMember(new(2) { TellsContacts = true });
+        using EtcdClient client = Connect(cluster, "10.0.0.1:443");
+
+        ClusterVerdict verdict = cluster.Run(client.GetVerdictAsync)!;
+
+        Assert.EndsWith("--join https://10.0.0.1:2379,https://10.0.0.1:443", Assert.Single(verdict.Concerns).Command);
+    }
+
     private static ModelCluster WithPlainLastMember(ModelCluster cluster)
     {
         cluster.Members[..^1].ForEach(member => member.ClientUrls = [$"https://10.0.0.{member.Host}:2379"]);

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using DnsClient;
+using Quorate.Protocol.Verdicts;
 using Quorate.Transport;
 
 namespace Quorate.Client.Connections;
@@ -30,6 +31,11 @@ internal sealed class EndpointResolver(EtcdClientOptions options, ILookupClient?
     /// </summary>
     public string[] EndpointsOf(IReadOnlyList<IReadOnlyCollection<string>> members) =>
         [.. members.SelectMany(urls => urls).Where(Allows).Union(members.Any(RefusesAll) ? options.Endpoints : [])];
+
+    /// <summary>Like <see cref="EndpointsOf"/>, for a command that will run on another host without these options.</summary>
+    public string[] JoinUrlsOf(IEnumerable<string> clientUrls, IEnumerable<string> peerUrls) =>
+        [.. EndpointsOf([[.. DialableUrls.Of(clientUrls, peerUrls)]])
+            .Select(url => url.Contains("://", StringComparison.Ordinal) || IsPlain(url) ? url : $"https://{url}")];
 
     /// <summary>Returns the endpoints without resolving them. A discovery domain replaces them all.</summary>
     /// <exception cref="ArgumentException">An endpoint is malformed.</exception>

@@ -128,6 +128,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         {
             IsLeader = member.ID == leader,
             LacksTls = client.Endpoints.Resolver.RefusesAll(member.ClientURLs),
+            JoinUrls = client.Endpoints.Resolver.JoinUrlsOf(member.ClientURLs, member.PeerURLs),
             HasDiverged = own is { HasDiverged: true },
             LastContact = silence is { } milliseconds ? TimeSpan.FromMilliseconds(milliseconds) : null,
             AppliedIndex = status?.RaftAppliedIndex,

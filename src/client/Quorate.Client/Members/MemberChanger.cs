@@ -188,7 +188,9 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         bool canAdd = goal.PeerUrls.Count > 0 && goal.FitsBeside(old);
         if (spare < 0)
         {
-            Wait($"too few of the other voters respond to remove {old.Label}");
+            MemberObservation? unasked = Verdict.Members.FirstOrDefault(each => each is { LacksTls: true, IsUp: false });
+            Wait($"too few of the other voters respond to remove {old.Label}"
+                + (unasked is null ? "" : $"; {unasked.Label} was not asked: {MemberObservation.NoTlsReason}"));
         }
         else if (!HasLastingSilence(old))
         {
@@ -244,7 +246,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
 
     private Task AwaitStart(MemberObservation? old, MemberObservation? absent)
     {
-        if (absent is { LacksTls: true, Condition: MemberCondition.Silent })
+        if (absent is { LacksTls: true })
         {
             Wait($"the new member {absent.Label} cannot be asked: {MemberObservation.NoTlsReason}");
         }
@@ -265,7 +267,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
             {
                 Name = goal.Name,
                 JoinUrls = [.. voters.Where(voter => voter != old || voters.Length == 1)
-                    .SelectMany(voter => DialableUrls.Of(voter.ClientUrls, voter.PeerUrls))],
+                    .SelectMany(voter => voter.JoinUrls).Distinct()],
                 Addition = absent is null ? null
                     : new(MemberChangeGoal.InfoOf(absent), [.. Verdict.Members.Select(MemberChangeGoal.InfoOf)]),
             });

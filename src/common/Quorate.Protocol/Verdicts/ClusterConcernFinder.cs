@@ -188,7 +188,7 @@ internal static class ClusterConcernFinder
     private static string JoinCommand(ClusterVerdict cluster)
     {
         string urls = string.Join(',', cluster.Members.Where(member => member is { IsLearner: false, IsUp: true })
-            .SelectMany(member => DialableUrls.Of(member.ClientUrls, member.PeerUrls)).Where(IsPlain));
+            .SelectMany(member => member.JoinUrls).Distinct().Where(IsPlain));
         string secret = cluster.Members.Any(member => member.Secret is not null) ? " --cluster-secret FILE" : "";
         return $"etcd --name NAME --join {(urls.Length > 0 ? urls : "URL")}{secret}";
     }

@@ -68,6 +68,9 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     /// <summary>Whether the observer has not used the member's client URLs, because none of them has TLS.</summary>
     internal bool LacksTls { get; init; }
 
+    /// <summary>The URLs for a suggested --join. A plain one there lets the new member send its password without TLS.</summary>
+    internal IEnumerable<string> JoinUrls { get => field ?? DialableUrls.Of(ClientUrls, PeerUrls); init; }
+
     internal SecretReport? Secret { get => field ?? Report.Secret; init; }
 
     /// <summary>The member's zone: from its own report, or else the one that its peers remember for it.</summary>

@@ -137,14 +137,10 @@ internal sealed class HeldLockOrLeadership : IAsyncDisposable
             }
         }
 
-        if (!wasSafe || hurry.IsCancellationRequested)
-        {
-            throw new EtcdException(StatusCode.DeadlineExceeded, "context deadline exceeded");
-        }
-
         await Console.Error.WriteLineAsync("Warning: no member has released the lock; it ends with its lease")
             .ConfigureAwait(false);
-        return true;
+        return wasSafe && !hurry.IsCancellationRequested ? true
+            : throw new EtcdException(StatusCode.DeadlineExceeded, "context deadline exceeded");
     }
 
     /// <summary>Revokes the lease.</summary>

@@ -31,7 +31,8 @@ internal static class LeaseCommands
         new("lease list", "",
             "Lists the IDs of all leases. With authentication, it needs permission to read all their keys",
             "etcdctl lease list", _ => { }, ListAsync),
-        new("lease keep-alive", "[options] <leaseID>", "Renews a lease until the command is stopped or the lease ends",
+        new("lease keep-alive", "[options] <leaseID>",
+            "Renews a lease until the command is stopped, the lease ends, or no member has renewed it for one TTL",
             "etcdctl lease keep-alive 32695410dcc0ca06",
             flags => flags.Add(s_once), KeepAliveAsync),
     ];
