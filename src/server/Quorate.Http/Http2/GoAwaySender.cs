@@ -16,7 +16,11 @@ internal sealed class GoAwaySender(
 
     /// <summary>Writes the first GOAWAY, unless that is done already. The caller holds the lock, and sends the output.</summary>
     /// <returns>A task that completes after the second one.</returns>
-    public Task BeginAsync() => _closing ??= streams.IsClosing ? Task.CompletedTask : RunAsync();
+    public async Task BeginAsync()
+    {
+        _closing ??= streams.IsClosing ? Task.CompletedTask : RunAsync();
+        await _closing.ConfigureAwait(false);
+    }
 
     /// <summary>Sends the final GOAWAY at once. After an error, the caller closes the connection.</summary>
     public void Finish(Http2Error error, string reason)

@@ -20,7 +20,7 @@ public sealed record RunOptions(int Seed, IReadOnlySet<int>? Only = null, int? S
     public bool FillsMemory { get; init; }
 
     /// <summary>The command-line arguments that reproduce this run.</summary>
-    public string Words => $"--seed {Seed}" + (OnlyLocks ? " --locks" : "") + (FillsMemory ? " --memory" : "") + (Only is null ? ""
-        : $" --only {(Only.Count == 0 ? "none" : string.Join(',', Only.Order()))}")
+    public string Words => $"--seed {Seed}" + (OnlyLocks ? " --locks" : "") + (FillsMemory ? " --memory" : "")
+        + (Only is null ? "" : $" --only {(Only.Count == 0 ? "none" : string.Join(',', Only.Order()))}")
         + (Seconds is null ? "" : $" --for {Seconds}");
 }
