@@ -23,6 +23,7 @@ internal sealed class HistorySizeScan
     private Revision? _live;
     private Revision? _keptByCompaction;
     private int _keyLength;
+    private (long Sum, long Largest) _freed;
     private int _next;
 
     public HistorySizeScan(Keyspace keyspace, params IReadOnlyList<KeyRange> ranges)
@@ -67,7 +68,8 @@ internal sealed class HistorySizeScan
     public long Bytes { get; private set; }
 
     /// <summary>An estimate of the bytes of memory that compacting the revisions counted so far would free.</summary>
-    public long HistoryMemory { get; private set; }
+    /// <remarks>The index counts its largest history twice.</remarks>
+    public long HistoryMemory => _freed.Sum + _freed.Largest;
 
     /// <summary>Returns the size with which one revision of a key counts. A deletion has an empty value.</summary>
     public static long SizeOf(int keyLength, int valueLength) =>
@@ -117,7 +119,8 @@ internal sealed class HistorySizeScan
         if (_key is { } counted && _keySize.Bytes > 0)
         {
             Tally?.Add(counted.Key, _keySize);
-            HistoryMemory += counted.FreedBy(_keySize.HistoryRevisions, isDeleted: _live is null);
+            long freed = counted.FreedBy(_keySize.HistoryRevisions, isDeleted: _live is null);
+            _freed = (_freed.Sum + freed, Math.Max(_freed.Largest, freed));
         }
 
         _keySize = default;

@@ -22,8 +22,9 @@ internal sealed record HostCapacityCheck(string Obstacle = "", string Doubt = ""
 
     /// <summary>
     /// Compares this host's quota, memory limit and free disk space with the data that the voters report. A limit is an obstacle
-    /// only if the data nearly fills it and it is also lower than the limit of every voter. So a cluster that is full can still
-    /// replace a member by an equal one. Voters that report no sizes are ignored. All sizes are in bytes.
+    /// only if the data nearly fills it and it is also lower than the cluster's, which is the lowest quota of the voters, and
+    /// the memory that a majority has. So a cluster that is full can still replace a member by an equal one.
+    /// Voters that report no sizes are ignored. All sizes are in bytes.
     /// </summary>
     public static HostCapacityCheck Of(long quota, long freeSpace, long dataLimit, IEnumerable<ContactListResponse?> voters)
     {
@@ -42,7 +43,7 @@ internal sealed record HostCapacityCheck(string Obstacle = "", string Doubt = ""
                 + "raise its --quota-backend-bytes");
         }
 
-        if (IsTooLow(dataLimit, data, reports.Min(voter => voter.DataLimit)))
+        if (IsTooLow(dataLimit, data, reports.Select(voter => voter.DataLimit).Order().ElementAt((reports.Length - 1) / 2)))
         {
             return new HostCapacityCheck($"its memory holds {ByteSize.Format(dataLimit)} of keys, leases and users, which take "
                 + $"{ByteSize.Format(data)}; give it more memory");
@@ -53,9 +54,9 @@ internal sealed record HostCapacityCheck(string Obstacle = "", string Doubt = ""
     }
 
     /// <summary>
-    /// Whether the data nearly fills a limit that is lower than those of all voters. The limit must be more than one percent
+    /// Whether the data nearly fills a limit that is lower than the cluster's. The limit must be more than one percent
     /// lower, because limits that are derived from the disk or the memory differ a little even between hosts of the same type.
     /// </summary>
-    private static bool IsTooLow(long limit, long used, long lowestOfVoters) =>
-        used >= FullShare * limit && limit < 0.99 * lowestOfVoters;
+    private static bool IsTooLow(long limit, long used, long ofCluster) =>
+        used >= FullShare * limit && limit < 0.99 * ofCluster;
 }

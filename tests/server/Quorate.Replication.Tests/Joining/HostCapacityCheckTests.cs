@@ -24,4 +24,15 @@ public sealed class HostCapacityCheckTests
         Assert.Equal(lack, (fitness.Obstacle + fitness.Doubt).Split(' ').ElementAtOrDefault(1) ?? "");
         Assert.Equal(lack == "disk", fitness.Doubt.Length > 0);
     }
+
+    [Theory]
+    [InlineData(100, false)]
+    [InlineData(1000, true)]
+    public void A_full_host_is_refused_unless_a_majority_has_no_more_memory(long second, bool isRefused)
+    {
+        IEnumerable<ContactListResponse> voters = new[] { 100, second, 1000 }
+            .Select(limit => new ContactListResponse { DataLimit = limit, DatabaseBytes = 1, DataBytes = 101 });
+
+        Assert.Equal(isRefused, HostCapacityCheck.Of(1000, 1000, dataLimit: 100, voters).Obstacle.Length > 0);
+    }
 }

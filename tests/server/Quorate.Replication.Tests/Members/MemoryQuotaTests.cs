@@ -344,6 +344,27 @@ public sealed class MemoryQuotaTests
         Assert.All("abc", key => Assert.NotNull(VirtualCluster.Peek(_cluster.Leader, $"{key}")));
     }
 
+    [Fact]
+    public void Beside_voters_with_the_former_rule_a_full_member_stays_and_their_alarm_ends_after_the_upgrade()
+    {
+        _small = _small[1..];
+        _cluster.Machines.ForEach(machine => machine.AdjustReport = report =>
+        {
+            report.ClearPackableBytes();
+            return report;
+        });
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+        Add(130);
+        var raise = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace };
+        Apply(new() { Alarm = new(raise) { MemberID = Quorate.Replication.Applying.AlarmStore.MemoryId } });
+
+        _cluster.RunFor(TimeSpan.FromSeconds(10));
+
+        Assert.Equal((true, false), (HasAlarm, _small[0].Running.Stopped.IsCompleted));
+        _cluster.Machines.ForEach(machine => machine.AdjustReport = report => report);
+        _cluster.Until(() => !HasAlarm);
+    }
+
     private static string KeyOf(int number) => $"{number}".PadRight(10_000);
 
     private void Add(int keys) =>

@@ -1,3 +1,4 @@
+using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
 using Quorate.Replication.Health;
 using Quorate.Replication.Requests;
@@ -76,6 +77,8 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
 
     /// <summary>If set, transforms each entry of the member list that this member reports to its peers.</summary>
     public Func<ClusterMember, ClusterMember>? ReportedMember { get; set; }
+
+    internal Func<ContactListResponse, ContactListResponse> AdjustReport { get; set; } = report => report;
 
     /// <summary>
     /// Whether this member pretends to be Go etcd. Such a member does not compare its data with that of its peers.
@@ -224,7 +227,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
                 [.. found.Running.Cluster.Sorted.Select(found.ReportedMember ?? (member => member))],
                 found.Running.AppliedIndex)
             {
-                Report = found.ImitatesGo ? null : ((IMember)found.Running).Report,
+                Report = found.ImitatesGo ? null : found.AdjustReport(((IMember)found.Running).Report),
                 Lineage = found.Running.Lineage,
                 SpareBytes = found.Running.Options.Disk?.Announced,
                 Settings = found.Running.Options.ClusterWideSettings,

@@ -49,7 +49,7 @@ internal sealed class MemoryAlarm(MemberContext local, Applier applier, Proposer
     private bool _hasWarned;
     private bool _isCrowded;
 
-    private bool MustStop => _heap.DataBytes >= _heap.DataCapacity
+    private bool MustStop => _heap.DataBytes >= _heap.DataCapacity && _quorumLimit > _heap.DataCapacity
         && _stores.Keyspace is { Packer.IsPacked: true, IsCompacting: false };
 
     /// <summary>Packing gets time to make room, unless the member would run out of memory meanwhile.</summary>
@@ -132,8 +132,9 @@ internal sealed class MemoryAlarm(MemberContext local, Applier applier, Proposer
         {
             bool hadAlarm = _stores.Alarms.HasNoMemory;
             VoterMemory.Survey survey = _survey = await _voters.AskAsync(ClearShare).ConfigureAwait(false);
-            if (survey.Room > 0 && MustStop)
+            if (survey is { Room: > 0, AllAnswered: true, HasOldVoter: false } && MustStop)
             {
+                // A silent voter may have failed, and one of 0.6.0 would go on refusing writes for this member's sake.
                 await StopAsync().ConfigureAwait(false);
             }
             else if (!mayDecide || local.IsLearner)
@@ -164,7 +165,7 @@ internal sealed class MemoryAlarm(MemberContext local, Applier applier, Proposer
         await handOver(local.Ending).ConfigureAwait(false);
         local.Lifetime.Fail("memory", new MemberFailedException($"{OutgrownText}: keys, leases and users take "
             + $"{ByteSize.Format(_heap.DataBytes)}, and its limit is {ByteSize.Format(_heap.DataLimit)}. The cluster continues, "
-            + "and the data directory is intact. Give this member more memory, or delete keys and compact"));
+            + "and the data directory is intact. Give this member more memory, or shrink the data and then replace it"));
     }
 
     private Task<bool> ProposeAsync(AlarmAction action) => proposer.TryProposeAsync(new InternalRaftRequest

@@ -48,7 +48,7 @@ internal sealed class VoterMemory(MemberContext local)
         local.Ending.ThrowIfCancellationRequested();
 
         List<long> rooms = local.IsLearner ? [] : [(long)(share * _heap.DataLimit) - _heap.DataBytes];
-        bool hasOldVoter = false;
+        bool hasOldVoter = false, allAnswered = true;
         foreach ((ulong id, Task<PeerAnswer> asking) in asked)
         {
             RemoteCluster? told = asking.IsCompletedSuccessfully && await asking.ConfigureAwait(false) is { IsOurs: true } answer
@@ -59,11 +59,13 @@ internal sealed class VoterMemory(MemberContext local)
             long bytes = told?.AppliedIndex >= applied ? reported : Math.Max(reported, own);
             long limit = told is null ? limits.GetValueOrDefault(id) ?? _heap.DataLimit : LimitOf(told);
             rooms.Add((long)(share * limit) - bytes);
+            allAnswered &= told is not null;
             hasOldVoter |= told?.Report is { DataLimit: > 0, HasPackableBytes: false, KnowsLeader: true, IsStarting: false };
         }
 
         int quorum = Majority.Of(voters.Length);
-        return new Survey(own, rooms.Count < quorum ? null : rooms.OrderDescending().ElementAt(quorum - 1), hasOldVoter);
+        long? room = rooms.Count < quorum ? null : rooms.OrderDescending().ElementAt(quorum - 1);
+        return new Survey(own, room, hasOldVoter, allAnswered);
     }
 
     private static long LimitOf(RemoteCluster told) => told.Report is { DataLimit: > 0 and long limit } ? limit : Unlimited;
@@ -75,5 +77,5 @@ internal sealed class VoterMemory(MemberContext local)
     /// <param name="OwnBytes">This member's data when it asked.</param>
     /// <param name="Room">The room that each voter of the quorum with the most has; null if no quorum is running.</param>
     /// <param name="HasOldVoter">Whether a voter runs 0.6.0, which raises the alarm when any voter is full.</param>
-    public sealed record Survey(long OwnBytes, long? Room, bool HasOldVoter);
+    public sealed record Survey(long OwnBytes, long? Room, bool HasOldVoter, bool AllAnswered);
 }
