@@ -5,8 +5,8 @@ namespace Quorate.Http.Tls;
 
 /// <summary>Drops the TLS alert "no application protocol", so that the client sees only a closed connection.</summary>
 /// <remarks>
-/// grpc-dotnet fails its call after an alert, but tries another member after a closed connection. Refusing HTTP/2 only after the
-/// handshake would not do: by then, HAProxy and nginx have sent a request, and do not repeat it.
+/// grpc-dotnet reports an alert as INTERNAL, but a closed connection as UNAVAILABLE, which invites a retry. Refusing HTTP/2
+/// only after the handshake would not do: by then, HAProxy and nginx have sent a request, and do not repeat it.
 /// </remarks>
 internal sealed class AlpnAlertFilter(IDuplexPipe transport) : PipeWriter, IDuplexPipe
 {
