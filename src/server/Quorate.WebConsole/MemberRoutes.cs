@@ -3,7 +3,6 @@ using Google.Protobuf;
 using Quorate.Client;
 using Quorate.Client.Members;
 using Quorate.Protocol;
-using Quorate.Protocol.Verdicts;
 
 namespace Quorate.WebConsole;
 

@@ -1,7 +1,6 @@
 using Grpc.Core;
 using Quorate.Client.Connections;
 using Quorate.Protocol;
-using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Client.Members;
 

@@ -5,7 +5,6 @@ using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
-using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
 using Quorate.Server.Replication;
 

@@ -1,6 +1,5 @@
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Context;
-using Quorate.Replication.Joining;
 
 namespace Quorate.Replication.Tests.Joining;
 

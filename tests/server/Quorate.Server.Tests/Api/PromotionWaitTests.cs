@@ -1,8 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
-using Quorate.Protocol;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Calls;
-using Quorate.Server.Api.Gateway;
 using Quorate.Server.Hosting;
 
 namespace Quorate.Server.Tests.Api;

@@ -1,5 +1,3 @@
-using Quorate.Protocol;
-using Quorate.Server.Replication;
 using Quorate.Simulation.Clients;
 using Quorate.Simulation.Cluster;
 
