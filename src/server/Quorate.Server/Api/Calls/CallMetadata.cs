@@ -37,6 +37,9 @@ internal static class CallMetadata
         return token is null ? null : WithoutScheme(token);
     }
 
+    public static bool IsFromGo(ServerCallContext call) =>
+        HttpOf(call).Request.Headers.UserAgent.ToString().Contains("grpc-go/", StringComparison.Ordinal);
+
     /// <summary>Returns the time until the call's deadline, but at most an hour.</summary>
     public static TimeSpan TimeLeft(ServerCallContext call) =>
         TimeSpan.FromTicks(Math.Clamp((call.Deadline - DateTime.UtcNow).Ticks, 0, TimeSpan.TicksPerHour));

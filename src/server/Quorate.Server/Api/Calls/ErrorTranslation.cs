@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Quorate.Http.Rpc;
 using Quorate.Protocol;
 
 namespace Quorate.Server.Api.Calls;
@@ -13,7 +12,7 @@ internal static class ErrorTranslation
 
         // A member that waits for disk space refuses calls with "no leader", after which etcd's Go client does not retry a write.
         // It does retry at another endpoint after the text below, so Go clients get that text instead.
-        EtcdException etcd when EtcdErrors.IsOutOfSpace(etcd) && call is GrpcCall { IsFromGo: true } =>
+        EtcdException etcd when EtcdErrors.IsOutOfSpace(etcd) && CallMetadata.IsFromGo(call) =>
             new RpcException(new Status(StatusCode.Unavailable, "there is no connection available")),
         EtcdException etcd => new RpcException(new Status(etcd.Code, etcd.Message), EtcdException.TrailersOf(etcd.Advice)),
         OperationCanceledException when CallMetadata.IsOverdue(call) =>
