@@ -146,6 +146,9 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
     {
         var nothing = new DeleteRangeRequest { Key = Endpoint.Bytes(new string('x', (int)(_cluster.Memory / 2000))) };
         await _cluster.StopAsync(member, kills: true);
+
+        // One round alone fits into the log of a leader whose data leaves some room.
+        await WriteAsync();
         await WriteAsync();
         member.Restart();
         await _cluster.UntilPrintedAsync(member, "applying snapshot");
