@@ -64,7 +64,7 @@ public sealed partial class Keyspace
             return Index.Find(from) is { IsLive: true } entry ? [entry] : [];
         }
 
-        return [.. Index.Working.Range(from, range.Below).Where(entry => entry.IsLive).Take(DeletedAtOnce)];
+        return [.. Index.Working.Range(from, range.Below, NextRevision).Where(entry => entry.IsLive).Take(DeletedAtOnce)];
     }
 
     private void Delete(FoundKey entry)

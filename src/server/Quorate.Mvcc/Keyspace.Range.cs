@@ -88,7 +88,7 @@ public sealed partial class Keyspace
         foreach (Compare compare in request.Compare.TakeWhile(_ => holds))
         {
             holds = TxnComparisons.HoldsWithoutKey(compare);
-            foreach (FoundKey key in TxnComparisons.KeysOf(compare, read.Index))
+            foreach (FoundKey key in TxnComparisons.KeysOf(compare, read.Index, read.Revision))
             {
                 if (key.TryGet(read.Revision, out Revision revision)
                     && !(holds = TxnComparisons.Holds(compare, read.PartsOf(revision))))

@@ -76,7 +76,7 @@ public sealed partial class Keyspace
         }
 
         bool holds = TxnComparisons.HoldsWithoutKey(compare);
-        foreach (FoundKey key in TxnComparisons.KeysOf(compare, Index.Working))
+        foreach (FoundKey key in TxnComparisons.KeysOf(compare, Index.Working, _state.Revision))
         {
             if (key.IsLive && !(holds = HoldsNow(compare, key)))
             {

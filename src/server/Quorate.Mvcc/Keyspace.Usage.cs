@@ -28,6 +28,9 @@ public sealed partial class Keyspace
     /// <inheritdoc cref="KeyIndexView.CountEntries"/>
     internal long CountEntries(ReadOnlySpan<byte> from, byte[]? below) => Current().Keys.CountEntries(from, below);
 
+    /// <inheritdoc cref="KeyIndex.IsConsistent"/>
+    internal bool IsIndexConsistent() => Index.IsConsistent(_state.Revision);
+
     /// <summary>An upper bound of the bytes that a deletion adds to the database; 0 for null.</summary>
     internal long TombstoneSize(DeleteRangeRequest? deletion)
     {
@@ -37,7 +40,7 @@ public sealed partial class Keyspace
         }
 
         byte[]? below = deletion.RangeEnd.Span is [0] ? null : deletion.RangeEnd.ToByteArray();
-        return Current().Keys.Range(deletion.Key.ToByteArray(), below).Where(entry => entry.IsLive)
+        return Current().Keys.Range(deletion.Key.ToByteArray(), below, Revision).Where(entry => entry.IsLive)
             .Sum(entry => TombstoneSize(entry.KeyLength));
     }
 

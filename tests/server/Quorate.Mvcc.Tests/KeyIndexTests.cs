@@ -31,6 +31,13 @@ public sealed class KeyIndexTests
             {
                 switch (random.Next(100))
                 {
+                    case < 2:
+                        foreach (string key in _model.Keys.Skip(random.Next(_model.Count)).Take(random.Next(200)))
+                        {
+                            Delete(index, key, ++revision);
+                        }
+
+                        break;
                     case < 60:
                         Put(index, KeyOf(random, keys), ++revision);
                         break;
@@ -165,7 +172,7 @@ public sealed class KeyIndexTests
                 long at = Volatile.Read(ref revision);
                 KeyIndexView view = index.Published;
                 bool isReadable = Volatile.Read(ref compacted) <= at;
-                string[] found = [.. view.Range([], null).Select(entry => entry.TryGet(at, out Revision newest)
+                string[] found = [.. view.Range([], null, at).Select(entry => entry.TryGet(at, out Revision newest)
                     ? $"{Encoding.UTF8.GetString(entry.Key)}@{newest.Main}" : "").Where(text => text.Length > 0)];
                 if (isReadable)
                 {
@@ -208,6 +215,26 @@ public sealed class KeyIndexTests
         await done.CancelAsync();
         await Task.WhenAll(readers);
         Assert.True(reads > 0 && index.Published.Packed.RunCount > 10);
+    }
+
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public void A_read_skips_the_keys_that_were_deleted_before_its_revision(bool isPacked, bool isUpdated)
+    {
+        List<string> keys = [.. Enumerable.Range(0, 5000).Select(key => $"k{key:d4}")];
+        var index = new KeyIndex([], []);
+        long revision = 1;
+        keys.ForEach(key => Put(index, key, ++revision));
+        index = isPacked ? Reloaded(compacted: 0, runLength: 50, maxBytes: 1 << 30) : index;
+        (isUpdated ? keys : []).ForEach(key => Put(index, key, ++revision));
+        keys[..^1].ForEach(key => Delete(index, key, ++revision));
+        Put(index, keys[2500], ++revision);
+        index.Publish(revision);
+
+        Assert.InRange(index.Published.Range([], null, revision).Count(), 2, 150);
+        Assert.All([revision, revision - 1000], at => Assert.Equal(Describe(at), Describe(index.Published, at)));
     }
 
     private static byte[] Bytes(string key) => Encoding.UTF8.GetBytes(key);
@@ -291,6 +318,7 @@ public sealed class KeyIndexTests
     private void Compare(KeyIndex index, long revision, Random random, int keys, string where)
     {
         Assert.True(Describe(revision) == Describe(index.Published, revision), where);
+        Assert.True(index.IsConsistent(revision), where);
         KeyHistory[] histories = [.. index.Published.Histories([], isInRun: false).Select(each => each.History).Distinct()];
         Assert.Equal((histories.Length, histories.Sum(each => each.Size)), (index.HistoryCount, index.HistoryBytes));
         string from = KeyOf(random, keys), below = KeyOf(random, keys);
@@ -305,8 +333,8 @@ public sealed class KeyIndexTests
             Assert.Equal(index.Published.Range(Bytes(from), Bytes(below)).Count()
                 + index.Published.Changed.Range(Bytes(from), Bytes(below)).Count(history => history.IsPacked),
                 index.Published.CountEntries(Bytes(from), Bytes(below)));
-            Assert.Equal(expected, index.Published.Range(Bytes(from), Bytes(below)).Where(entry => entry.TryGet(revision, out _))
-                .Select(entry => Encoding.UTF8.GetString(entry.Key)));
+            Assert.Equal(expected, index.Published.Range(Bytes(from), Bytes(below), revision)
+                .Where(entry => entry.TryGet(revision, out _)).Select(entry => Encoding.UTF8.GetString(entry.Key)));
         }
 
         foreach (string key in Enumerable.Range(0, 20).Select(_ => KeyOf(random, keys)))
@@ -322,7 +350,7 @@ public sealed class KeyIndexTests
         .Select(pair => (pair.Key, Newest: pair.Value.LastOrDefault(version => version.Revision.Main <= at).Revision))
         .Where(pair => pair.Newest is { Main: > 0, IsTombstone: false }).Select(pair => $"{pair.Key}@{pair.Newest.Main}"));
 
-    private static string Describe(KeyIndexView view, long at) => string.Join(' ', view.Range([], null)
+    private static string Describe(KeyIndexView view, long at) => string.Join(' ', view.Range([], null, at)
         .Select(entry => (entry.Key, Newest: entry.TryGet(at, out Revision newest) ? newest.Main : 0))
         .Where(pair => pair.Newest > 0)
         .Select(pair => $"{Encoding.UTF8.GetString(pair.Key)}@{pair.Newest}"));

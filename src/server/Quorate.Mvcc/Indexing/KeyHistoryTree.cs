@@ -17,24 +17,16 @@ internal sealed class KeyHistoryTree
 
     public long CopiedNodes { get; private set; }
 
-    /// <summary>
-    /// Updates the count of live keys after a key was created or deleted: adds <paramref name="change"/> to
-    /// <c>KeyHistoryTreeNode.Surplus</c> in all nodes on the path to the key.
-    /// </summary>
-    public void Count(byte[] key, int change)
+    /// <summary>Updates the totals on the path to a key, for a revision that creates or deletes it.</summary>
+    public void Count(byte[] key, Revision change)
     {
-        if (change == 0)
-        {
-            return;
-        }
-
         Root = Own(Root);
         KeyHistoryTreeNode node = Root;
-        node.Surplus += change;
+        node.Include(change);
         while (!node.IsLeaf)
         {
             node = OwnChild(node, node.ChildOf(key));
-            node.Surplus += change;
+            node.Include(change);
         }
     }
 
@@ -50,10 +42,6 @@ internal sealed class KeyHistoryTree
         node.Items[node.LowerBound(history.Key)] = history;
     }
 
-    /// <summary>
-    /// Adds a key's history to the tree. The nodes' counts of live keys do not include it until the caller passes its
-    /// <c>KeyHistory.Surplus</c> to <c>Count</c>.
-    /// </summary>
     public void Insert(KeyHistory history)
     {
         byte[] key = history.Key;
@@ -61,7 +49,8 @@ internal sealed class KeyHistoryTree
         Root = Own(Root);
         if (Root.Count == KeyHistoryTreeNode.Fanout)
         {
-            var root = new KeyHistoryTreeNode(isLeaf: false, Epoch) { Surplus = Root.Surplus, Size = Root.Size };
+            var root = new KeyHistoryTreeNode(isLeaf: false, Epoch);
+            root.Include(Root);
             root.Insert(0, Root.Keys[0], Root);
             root.Split(0, Epoch);
             Root = root;
@@ -87,32 +76,28 @@ internal sealed class KeyHistoryTree
                 node.Keys[0] = key;
             }
 
-            node.Size++;
+            node.Include(history);
             node = child;
         }
 
-        node.Size++;
+        node.Include(history);
         node.Insert(node.LowerBound(key), key, history);
     }
 
     /// <summary>Removes a key's history, merges nodes that become too small, and corrects the counts of live keys.</summary>
-    /// <param name="surplus">
-    /// The <c>KeyHistory.Surplus</c> of the removed history, which is subtracted from the sums of the nodes above it.
-    /// </param>
-    public void Remove(byte[] key, int surplus)
+    public void Remove(KeyHistory history)
     {
+        byte[] key = history.Key;
         Root = Own(Root);
         var path = new Stack<(KeyHistoryTreeNode Node, int Index)>();
         KeyHistoryTreeNode node = Root;
-        node.Surplus -= surplus;
-        node.Size--;
+        node.Include(history, sign: -1);
         while (!node.IsLeaf)
         {
             int index = node.ChildOf(key);
             path.Push((node, index));
             node = OwnChild(node, index);
-            node.Surplus -= surplus;
-            node.Size--;
+            node.Include(history, sign: -1);
         }
 
         node.RemoveAt(node.LowerBound(key));

@@ -19,14 +19,44 @@ internal sealed class KeyHistoryTreeNode(bool isLeaf, long epoch)
     public int Count { get; private set; }
 
     /// <summary>The sum of <see cref="KeyHistory.Surplus"/> over all histories in this node and below it.</summary>
-    public long Surplus { get; set; }
+    public long Surplus { get; private set; }
 
     /// <summary>The number of histories in this node and below it.</summary>
-    public int Size { get; set; }
+    public int Size { get; private set; }
+
+    /// <summary>The number of histories in this node and below it whose newest revision is no deletion.</summary>
+    public int Live { get; private set; }
+
+    /// <summary>None of the other histories has a revision after this one.</summary>
+    public long LastDeletion { get; private set; }
 
     public byte[][] Keys { get; } = new byte[Fanout][];
 
     public object?[] Items { get; } = new object?[Fanout];
+
+    /// <summary>Adds a history to the totals, or takes it out of them if <paramref name="sign"/> is -1.</summary>
+    public void Include(KeyHistory history, int sign = 1) => Include(sign, sign * history.Surplus, history.IsLive ? sign : 0,
+        history.IsLive || history.Count == 0 ? 0 : history.Newest.Main);
+
+    /// <summary>Adds the totals of another node to these, or subtracts them if <paramref name="sign"/> is -1.</summary>
+    public void Include(KeyHistoryTreeNode other, int sign = 1) =>
+        Include(sign * other.Size, sign * other.Surplus, sign * other.Live, other.LastDeletion);
+
+    /// <summary>Adds a revision that creates or deletes a key to the totals.</summary>
+    public void Include(Revision change)
+    {
+        int live = change.IsTombstone ? -1 : 1;
+        Include(size: 0, live, live, change.IsTombstone ? change.Main : 0);
+    }
+
+    /// <summary>Whether the totals of this node and all below it agree with the histories. Only the writer may ask.</summary>
+    public bool HasTrueTotals()
+    {
+        var recounted = new KeyHistoryTreeNode(isLeaf, epoch);
+        recounted.IncludeItemsOf(this);
+        return (Size, Surplus, Live) == (recounted.Size, recounted.Surplus, recounted.Live)
+            && LastDeletion >= recounted.LastDeletion && Items.OfType<KeyHistoryTreeNode>().All(child => child.HasTrueTotals());
+    }
 
     public KeyHistory? Find(ReadOnlySpan<byte> key)
     {
@@ -43,7 +73,8 @@ internal sealed class KeyHistoryTreeNode(bool isLeaf, long epoch)
     /// <summary>
     /// Returns the histories of a range of keys in order. <paramref name="below"/> is the exclusive end; null for an open range.
     /// </summary>
-    public IEnumerable<KeyHistory> Range(byte[] from, byte[]? below)
+    /// <inheritdoc cref="KeyIndexView.Range" path="/param"/>
+    public IEnumerable<KeyHistory> Range(byte[] from, byte[]? below, long deletedBy = -1)
     {
         var path = new Stack<(KeyHistoryTreeNode Node, int Index)>();
         KeyHistoryTreeNode node = this;
@@ -66,31 +97,12 @@ internal sealed class KeyHistoryTreeNode(bool isLeaf, long epoch)
                 yield return (KeyHistory)node.Items[place]!;
             }
 
-            if (end < node.Count)
+            if (end < node.Count || NextLeaf(path, deletedBy) is not { } next)
             {
                 yield break;
             }
 
-            while (path.Count > 0 && path.Peek().Index + 1 >= path.Peek().Node.Count)
-            {
-                path.Pop();
-            }
-
-            if (path.Count == 0)
-            {
-                yield break;
-            }
-
-            (KeyHistoryTreeNode branch, int index) = path.Pop();
-            path.Push((branch, index + 1));
-            node = (KeyHistoryTreeNode)branch.Items[index + 1]!;
-            while (!node.IsLeaf)
-            {
-                path.Push((node, 0));
-                node = (KeyHistoryTreeNode)node.Items[0]!;
-            }
-
-            place = 0;
+            (node, place) = (next, 0);
         }
     }
 
@@ -215,18 +227,64 @@ internal sealed class KeyHistoryTreeNode(bool isLeaf, long epoch)
             Array.Copy(right.Keys, 0, left.Keys, left.Count, right.Count);
             Array.Copy(right.Items, 0, left.Items, left.Count, right.Count);
             left.Count += right.Count;
-            left.Surplus += right.Surplus;
-            left.Size += right.Size;
+            left.Include(right);
             RemoveAt(index + 1);
         }
     }
 
     public KeyHistoryTreeNode Copy(long at)
     {
-        var copy = new KeyHistoryTreeNode(isLeaf, at) { Count = Count, Surplus = Surplus, Size = Size };
+        var copy = new KeyHistoryTreeNode(isLeaf, at) { Count = Count };
+        copy.Include(this);
         Array.Copy(Keys, copy.Keys, Count);
         Array.Copy(Items, copy.Items, Count);
         return copy;
+    }
+
+    /// <summary>Moves a path to the next leaf, past all nodes whose keys were all deleted by a revision.</summary>
+    private static KeyHistoryTreeNode? NextLeaf(Stack<(KeyHistoryTreeNode Node, int Index)> path, long deletedBy)
+    {
+        while (path.TryPop(out (KeyHistoryTreeNode Node, int Index) step))
+        {
+            if (++step.Index == step.Node.Count)
+            {
+                continue;
+            }
+
+            path.Push(step);
+            var child = (KeyHistoryTreeNode)step.Node.Items[step.Index]!;
+            if (child.Live == 0 && child.LastDeletion <= deletedBy)
+            {
+                continue;
+            }
+
+            if (child.IsLeaf)
+            {
+                return child;
+            }
+
+            path.Push((child, -1));
+        }
+
+        return null;
+    }
+
+    private void Include(int size, long surplus, int live, long deletion) =>
+        (Size, Surplus, Live, LastDeletion) = (Size + size, Surplus + surplus, Live + live, Math.Max(LastDeletion, deletion));
+
+    private void IncludeItemsOf(KeyHistoryTreeNode node)
+    {
+        foreach (object? item in node.Items.AsSpan(0, node.Count))
+        {
+            if (item is KeyHistory history)
+            {
+                Include(history);
+            }
+            else
+            {
+                Include((KeyHistoryTreeNode)item!);
+            }
+        }
     }
 
     /// <summary>
@@ -249,13 +307,7 @@ internal sealed class KeyHistoryTreeNode(bool isLeaf, long epoch)
         Array.Clear(left.Keys, keep, Count);
         Array.Clear(left.Items, keep, Count);
         left.Count = keep;
-        for (int place = 0; place < Count; place++)
-        {
-            Surplus += IsLeaf ? ((KeyHistory)Items[place]!).Surplus : ((KeyHistoryTreeNode)Items[place]!).Surplus;
-            Size += IsLeaf ? 1 : ((KeyHistoryTreeNode)Items[place]!).Size;
-        }
-
-        left.Surplus -= Surplus;
-        left.Size -= Size;
+        IncludeItemsOf(this);
+        left.Include(this, sign: -1);
     }
 }

@@ -48,7 +48,6 @@ internal sealed class KeyIndex
         foreach (KeyHistory history in histories)
         {
             _tree.Insert(history);
-            _tree.Count(history.Key, history.Surplus);
             Adopt(history);
         }
 
@@ -133,9 +132,13 @@ internal sealed class KeyIndex
             if (!history.IsInTree)
             {
                 _tree.Insert(history);
+                if (history.IsCountedInRun)
+                {
+                    _packed[_packed.RunOf(history.Key)].CountDeletion(revision.Main);
+                }
             }
 
-            _tree.Count(history.Key, history.IsLive ? -1 : 1);
+            _tree.Count(history.Key, revision);
         }
 
         long before = history.Size;
@@ -188,7 +191,7 @@ internal sealed class KeyIndex
         Drop(history);
         if (left is null)
         {
-            _tree.Remove(history.Key, 0);
+            _tree.Remove(history);
             return;
         }
 
@@ -223,9 +226,19 @@ internal sealed class KeyIndex
             Drop(history);
             if (history.IsInTree)
             {
-                _tree.Remove(history.Key, history.Surplus);
+                _tree.Remove(history);
             }
         }
+    }
+
+    /// <summary>Checks the totals by which reads count keys and skip deleted ones. The writer may ask between changes.</summary>
+    public bool IsConsistent(long revision)
+    {
+        IEnumerable<Revision> LiveKeys(long deletedBy) =>
+            Published.Range([], null, deletedBy).Where(key => key.IsLive).Select(key => key.Newest);
+
+        return _tree.Root.HasTrueTotals() && LiveKeys(revision).SequenceEqual(LiveKeys(-1))
+            && LiveKeys(revision).Count() == Published.Live;
     }
 
     /// <summary>Forgets all keys, to make room for the index of another database.</summary>

@@ -54,9 +54,12 @@ internal sealed class KeyIndexView(KeyHistoryTreeNode changed, PackedRunList pac
     /// <summary>
     /// Returns the keys of a range in order. <paramref name="below"/> is the exclusive end; null for an open range.
     /// </summary>
-    public IEnumerable<FoundKey> Range(byte[] from, byte[]? below)
+    /// <param name="deletedBy">
+    /// Keys that exist neither at this revision nor at a later one of this view may be left out, and long stretches of them are.
+    /// </param>
+    public IEnumerable<FoundKey> Range(byte[] from, byte[]? below, long deletedBy = -1)
     {
-        using IEnumerator<KeyHistory> histories = changed.Range(from, below).GetEnumerator();
+        using IEnumerator<KeyHistory> histories = changed.Range(from, below, deletedBy).GetEnumerator();
         bool more = histories.MoveNext();
         int first = packed.RunOf(from), last = below is null ? packed.RunCount - 1 : packed.RunOf(below);
         for (int number = first; number <= last && number < packed.RunCount; number++)
@@ -66,8 +69,8 @@ internal sealed class KeyIndexView(KeyHistoryTreeNode changed, PackedRunList pac
             int end = number == last && below is not null ? run.Keys.LowerBound(below) : run.Count;
             while (index < end)
             {
-                int next = more ? run.Keys.LowerBound(histories.Current.Key) : end;
-                for (; index < next && index < end; index++)
+                int next = more ? Math.Min(run.Keys.LowerBound(histories.Current.Key), end) : end;
+                for (; index < next && (index = run.SkipDeleted(index, next, deletedBy)) < next; index++)
                 {
                     yield return new FoundKey(run, index);
                 }

@@ -32,6 +32,10 @@ internal sealed class PackedKeyRun
     private ulong[]? _tombstones;
     private KeyHistory?[]? _histories;
 
+    /// <summary>The number of keys that were deleted, here or in their histories, even if they were put again since.</summary>
+    private int _deletions;
+    private long _lastDeletion;
+
     /// <param name="revisions">
     /// The last put, create revision and version of each key. <paramref name="lowest"/> is subtracted from the main revisions and
     /// create revisions, so that they fit into 32 bits.
@@ -175,6 +179,34 @@ internal sealed class PackedKeyRun
         return count;
     }
 
+    /// <summary>
+    /// Returns the first index from <paramref name="index"/> on whose key is not known to have been deleted by a revision, or
+    /// <paramref name="end"/>. A skipped key that exists again is in the <see cref="KeyHistoryTree"/>.
+    /// </summary>
+    public int SkipDeleted(int index, int end, long deletedBy)
+    {
+        // The writer stores the revision before the number, and changes neither once all keys are counted.
+        if (Volatile.Read(ref _deletions) == Count && _lastDeletion <= deletedBy)
+        {
+            return end;
+        }
+
+        ulong[]? all = Volatile.Read(ref _tombstones);
+        while (index < end && all?[index] is > 0 and ulong bits && PackedRevision.Decode(bits).Main <= deletedBy)
+        {
+            index++;
+        }
+
+        return index;
+    }
+
+    /// <summary>Counts the first deletion of one of the keys since it was packed. Only the writer may call it.</summary>
+    public void CountDeletion(long revision)
+    {
+        _lastDeletion = Math.Max(_lastDeletion, revision);
+        Volatile.Write(ref _deletions, _deletions + 1);
+    }
+
     /// <summary>Deletes a key that has neither a tombstone nor a history. Only the writer may call it.</summary>
     public void SetTombstone(int index, Revision tombstone)
     {
@@ -184,6 +216,7 @@ internal sealed class PackedKeyRun
         }
 
         DeletedCount++;
+        CountDeletion(tombstone.Main);
         CompactableAt = Math.Min(CompactableAt, tombstone.Main);
         Volatile.Write(ref _tombstones![index], PackedRevision.Encode(tombstone));
     }

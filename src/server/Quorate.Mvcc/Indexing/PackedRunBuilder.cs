@@ -174,6 +174,11 @@ internal sealed class PackedRunBuilder(int length)
         foreach ((int index, KeyHistory history) in _histories)
         {
             run.SetHistory(index, history);
+            if (history is { IsInTree: true, IsCountedInRun: true })
+            {
+                // Every view with this run finds the key in its tree, so the revision of the deletion does not matter.
+                run.CountDeletion(revision: 0);
+            }
         }
 
         _runs.Add(run);

@@ -128,7 +128,7 @@ internal sealed class RangeScan(MovableReadHold read, RangeRequest request, Read
         bool isPage = wanted is > 0 and < long.MaxValue && position.IsWholeRevision;
         byte[]? firstOfBatch = null, firstOfNextPage = null;
         int work = 0, batchSize = FirstBatch;
-        foreach (FoundKey key in read.Index.Range(start, below))
+        foreach (FoundKey key in read.Index.Range(start, below, deletedBy: position.MaxCompaction))
         {
             if (total is not null && (found >= wanted || More))
             {

@@ -53,7 +53,7 @@ internal sealed class RowChunk
 
         var revisions = new Revision[Count];
         int found = 0;
-        foreach (FoundKey key in index.Range(FirstKey!, null))
+        foreach (FoundKey key in index.Range(FirstKey!, null, deletedBy: Position.MaxCompaction))
         {
             keys?[found] = key;
             if (Position.TryGet(key, out revisions[found]) && ++found == Count)

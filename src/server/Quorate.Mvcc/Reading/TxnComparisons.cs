@@ -11,15 +11,15 @@ namespace Quorate.Mvcc.Reading;
 /// </summary>
 internal static class TxnComparisons
 {
-    /// <summary>Returns the entries of the index that a comparison covers, including those of deleted keys.</summary>
-    public static IEnumerable<FoundKey> KeysOf(Compare compare, KeyIndexView index)
+    /// <summary>Returns the entries of the index that a comparison covers at a revision, and some deleted ones.</summary>
+    public static IEnumerable<FoundKey> KeysOf(Compare compare, KeyIndexView index, long at)
     {
         if (compare.RangeEnd.IsEmpty)
         {
             return index.Find(compare.Key.Span) is { } key ? [key] : [];
         }
 
-        return index.Range(compare.Key.ToByteArray(), compare.RangeEnd.Span is [0] ? null : compare.RangeEnd.ToByteArray());
+        return index.Range(compare.Key.ToByteArray(), compare.RangeEnd.Span is [0] ? null : compare.RangeEnd.ToByteArray(), at);
     }
 
     /// <summary>
