@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.ComponentModel;
+using Quorate.Mvcc.Leasing;
 using Quorate.Protocol.Authentication;
 
 namespace Quorate.Auth;
@@ -27,6 +28,16 @@ public sealed partial record AuthView(
 
     internal UserPermissions PermissionsOf(string user) => _permissions.GetOrAdd(user, name =>
         PermissionsOf(Users.TryGetValue(name, out User? found) ? [.. found.Roles.Where(Roles.ContainsKey)] : []));
+
+    /// <summary>
+    /// Returns the keys that decide whether a user may read or write all keys of a lease. If the user's permissions cover the
+    /// whole range in which they lie, all keys get the same verdict, so one is enough. That one can still fail for an old token.
+    /// </summary>
+    internal byte[][] KeysToCheck(string? user, Lessor leases, long lease, bool writes)
+    {
+        UserPermissions? own = user is not null && Users.ContainsKey(user) ? PermissionsOf(user) : null;
+        return leases.KeysUnlessWithin(lease, range => own is not null && (writes ? own.MayWrite(range) : own.MayRead(range)));
+    }
 
     internal AuthInfo Identify(string user) => new(user, Revision) { Basis = this };
 

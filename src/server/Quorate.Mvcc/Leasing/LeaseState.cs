@@ -28,4 +28,21 @@ internal sealed class LeaseState(long id, long ttl)
 
     /// <summary>The total length of the keys in <see cref="Keys"/>. It has no meaning after the revocation.</summary>
     public long KeyBytes { get; set; }
+
+    /// <summary>Null until a check of permissions has measured them, and for a lease with few keys.</summary>
+    public KeyBounds? Bounds { get; set; }
+
+    /// <summary>Whether the lease has keys, and a range that contains them all passes a test.</summary>
+    public bool IsWithin(Predicate<KeyRange> isAllowed)
+    {
+        bool isWithin = Bounds is not null && isAllowed(Bounds.Range);
+        if (isWithin || Bounds is { IsLoose: false } || Keys is null or [])
+        {
+            return isWithin;
+        }
+
+        var measured = new KeyBounds(Keys);
+        Bounds = measured.IsWorthKeeping(KeyBytes) ? measured : null;
+        return isAllowed(measured.Range);
+    }
 }

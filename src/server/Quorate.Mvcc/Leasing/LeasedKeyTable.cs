@@ -39,6 +39,7 @@ internal sealed class LeasedKeyTable
         List<byte[]> keys = lease.Keys ??= new(1);
         _table.Set(key, (lease, keys.Count));
         keys.Add(key);
+        lease.Bounds?.Add(key);
         lease.KeyBytes += key.Length;
         Bytes += KeySize + key.Length;
     }
@@ -63,6 +64,12 @@ internal sealed class LeasedKeyTable
 
         keys.RemoveAt(keys.Count - 1);
         old.Lease.KeyBytes -= key.Length;
+        if (old.Lease.Bounds is { } bounds)
+        {
+            bounds.Remove(key);
+            old.Lease.Bounds = bounds.IsWorthKeeping(old.Lease.KeyBytes) ? bounds : null;
+        }
+
         if (keys.Count < keys.Capacity / 4)
         {
             keys.TrimExcess();

@@ -230,6 +230,30 @@ public sealed class Lessor : IKeyLeases
         }
     }
 
+    /// <summary>Returns the keys of a lease, or only one of them if a range that contains them all passes a test.</summary>
+    internal byte[][] KeysUnlessWithin(long id, Predicate<KeyRange> isAllowed)
+    {
+        lock (_lock)
+        {
+            if (!_leases.TryGetValue(id, out LeaseState? lease) || lease.Keys is not [byte[] first, ..])
+            {
+                return [];
+            }
+
+            return lease.Keys.Count == 1 || lease.IsWithin(isAllowed) ? [first] : [.. lease.Keys];
+        }
+    }
+
+    /// <summary>Checks that each lease lists exactly its keys, and that its bounds contain them. It visits them all.</summary>
+    internal bool IsConsistent()
+    {
+        lock (_lock)
+        {
+            return _leases.Values.Sum(lease => lease.Keys?.Count ?? 0) == _keys.Count && _leases.Values.All(lease =>
+                (lease.Keys ?? []).All(key => _keys.LeaseOf(key) == lease.Id && lease.Bounds?.Range.Contains(key) != false));
+        }
+    }
+
     /// <summary>Whether any lease has expired and is not revoked yet; always false on a follower. It scans all leases.</summary>
     public bool HasExpiredLease()
     {

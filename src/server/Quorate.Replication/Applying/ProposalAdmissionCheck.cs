@@ -164,7 +164,8 @@ internal sealed class ProposalAdmissionCheck(MemberContext local, ReplicatedStat
             bool hasLimits = request.Txn is not null && HasLimits(request.Txn);
             if (hasLimits || HasOldMembers(Cluster) || MayLackSpace(local.Options, stores.Alarms.All, request))
             {
-                stores.Auth.CheckApplied(request, KeysOf);
+                stores.Auth.CheckApplied(request,
+                    lease => stores.Auth.View.KeysToCheck(request.Header?.Username, stores.Leases, lease, writes: true));
             }
 
             if (hasLimits)

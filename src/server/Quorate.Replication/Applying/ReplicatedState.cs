@@ -9,6 +9,7 @@ using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
+using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Replication.Applying;
 
@@ -89,6 +90,16 @@ internal sealed class ReplicatedState
         Keyspace.Replace(() => ReplaceDatabase(databasePath, snapshot.Metadata.Index), () => Auth.Reload(Backend));
         Alarms.Reload();
         MembershipReplay.Reload(Cluster, Backend, snapshot);
+    }
+
+    /// <summary>Checks the key index and the leases. That visits all keys, so a larger store is checked less often.</summary>
+    public void CheckInvariants(ulong index)
+    {
+        if (index % (ulong)(4 + ((Keyspace.CountEntries([], null) + Leases.Count) / 8)) == 0)
+        {
+            Require(Keyspace.IsIndexConsistent(), $"the totals of the key index are wrong at entry {index}");
+            Require(Leases.IsConsistent(), $"the keys or bounds of a lease are wrong at entry {index}");
+        }
     }
 
     /// <summary>

@@ -18,8 +18,6 @@ namespace Quorate.Replication.Applying;
 internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor lessor, AuthStore auth, AlarmStore alarms,
     ClusterStore cluster, MemberLogger log)
 {
-    private static readonly IReadOnlyList<byte[]> s_noKeys = [];
-
     /// <summary>The etcd version that this member announces. It cannot take part in a cluster of a newer version.</summary>
     public required Version OwnVersion { get; init; }
 
@@ -265,9 +263,12 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
     {
         if (auth.IsEnabled)
         {
-            auth.CheckApplied(CheckedParts?.Invoke(request) ?? request, lease => lessor.Find(lease)?.Keys ?? s_noKeys);
+            auth.CheckApplied(CheckedParts?.Invoke(request) ?? request, KeysToCheck(request.Header?.Username));
         }
     }
+
+    private Func<long, IReadOnlyList<byte[]>> KeysToCheck(string? user) =>
+        lease => auth.View.KeysToCheck(user, lessor, lease, writes: true);
 
     private AuthRoleGrantPermissionResponse Grant(AuthRoleGrantPermissionRequest request)
     {

@@ -21,14 +21,15 @@ public sealed class DifferentialTests(ITestOutputHelper output)
         int steps = Number("QUORATE_STEPS", 2000);
         for (int seed = first; seed < first + Number("QUORATE_SEEDS", 1); seed++)
         {
-            await CompareAsync(release, seed, steps);
+            await CompareAsync(release, seed, steps, isCrowded: false);
+            await CompareAsync(release, seed, steps / 2, isCrowded: true);
         }
     }
 
     private static int Number(string variable, int otherwise) =>
         int.TryParse(Environment.GetEnvironmentVariable(variable), out int number) ? number : otherwise;
 
-    private async Task CompareAsync(string release, int seed, int steps)
+    private async Task CompareAsync(string release, int seed, int steps, bool isCrowded)
     {
         var go = GoEtcd.Of(release);
         const string Flag = "--unsafe-no-fsync";
@@ -45,7 +46,8 @@ public sealed class DifferentialTests(ITestOutputHelper output)
         using TextWriter trace = Environment.GetEnvironmentVariable("QUORATE_TRACE") is { Length: > 0 } file
             ? File.CreateText(file)
             : TextWriter.Null;
-        foreach (Step next in random.Make().Take(steps))
+        IEnumerable<Step> all = isCrowded ? new CrowdedSteps(new Random(seed), random.State, go).Make() : random.Make();
+        foreach (Step next in all.Take(steps))
         {
             // Every fourth request goes through the JSON gateway.
             our.UsesGateway = their.UsesGateway = step++ % 4 == 0;

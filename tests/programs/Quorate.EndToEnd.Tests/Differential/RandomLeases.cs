@@ -48,7 +48,7 @@ internal static class RandomLeases
     private static long Seconds(Random random, State state) =>
         state.LeasesExpire && random.Next(3) == 0 ? 1 : s_seconds[random.Next(4) == 0 ? random.Next(4) : 0];
 
-    private static Step KeepAlive(string? user, long[] ids) => new($"{user}: keep alive {string.Join(' ', ids)}", async side =>
+    public static Step KeepAlive(string? user, long[] ids) => new($"{user}: keep alive {string.Join(' ', ids)}", async side =>
     {
         using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream =
             side.Calls.Leases.LeaseKeepAlive(side.As(user));

@@ -3,7 +3,6 @@ using Quorate.Auth;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Http.Rpc;
-using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Server.Api.Calls;
 
@@ -106,9 +105,9 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
                 (context as ClientCall)?.Memory.TouchTicket();
             }
 
-            if (services.Member.Auth.IsRestricted(caller?.Username) && services.Member.Leases.Find(id) is LeaseInfo lease)
+            if (services.Member.Auth.IsRestricted(caller?.Username))
             {
-                services.Member.Auth.CheckKeys(caller, lease.Keys, writes: false);
+                services.Member.Auth.CheckKeys(caller, KeysToCheck(caller, id, writes: false), writes: false);
             }
         }
 
@@ -150,8 +149,8 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
             return;
         }
 
-        IReadOnlyList<byte[]> all = services.Member.Leases.Find(lease)?.Keys ?? [];
-        if (all.Count <= KeysInStep)
+        byte[][] all = KeysToCheck(caller, lease, writes: true);
+        if (all.Length <= KeysInStep)
         {
             services.Member.Auth.CheckKeys(caller, all, writes: true);
             return;
@@ -164,6 +163,9 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
             services.Member.Auth.CheckKeys(caller, keys, writes: true);
         }
     }
+
+    private byte[][] KeysToCheck(AuthInfo? caller, long lease, bool writes) =>
+        services.Member.Auth.View.KeysToCheck(caller?.Username, services.Member.Leases, lease, writes);
 
     private async Task<Task<LeaseKeepAliveResponse>?> StartRenewalAsync(IAsyncStreamReader<LeaseKeepAliveRequest> requests,
         ServerCallContext context, CancellationToken cancellation)
