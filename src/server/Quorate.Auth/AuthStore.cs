@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.ComponentModel;
 using Google.Protobuf;
 using Quorate.Auth.Tokens;
@@ -71,6 +72,9 @@ public sealed partial class AuthStore
     internal IReadOnlyList<string> SettingRoles => _settingRoles;
 
     internal long TokenBytes => _tokens is SimpleTokens tokens ? (long)tokens.Count * SimpleTokens.TokenSize : 0;
+
+    /// <summary>Null with another type of tokens.</summary>
+    internal SimpleTokens? SimpleTokens => _tokens as SimpleTokens;
 
     public bool IsEnabled => View.IsEnabled;
 
@@ -188,7 +192,7 @@ public sealed partial class AuthStore
         User user = UserOf(view, request.Name);
         _backend.Delete(Buckets.AuthUsers, user.Name.ToByteArray());
         _tokens.Forget(request.Name);
-        Change(view with { Users = Without(view.Users, request.Name) });
+        Change(view with { Users = Shared(view.Users).Remove(request.Name) });
         Bytes -= AuthMemoryEstimate.Of(user);
         return new AuthUserDeleteResponse();
     }
@@ -303,21 +307,21 @@ public sealed partial class AuthStore
 
         Role role = RoleOf(view, request.Role);
         _backend.Delete(Buckets.AuthRoles, role.Name.ToByteArray());
-        var users = new Dictionary<string, User>(view.Users);
+        ImmutableSortedDictionary<string, User> users = Shared(view.Users);
         foreach ((string name, User old) in view.Users)
         {
             if (old.Roles.Contains(request.Role))
             {
                 User user = old.Clone();
                 user.Roles.Remove(request.Role);
-                users[name] = user;
+                users = users.SetItem(name, user);
                 Bytes += AuthMemoryEstimate.Of(user) - AuthMemoryEstimate.Of(old);
                 _backend.Put(Buckets.AuthUsers, user.Name.ToByteArray(), ForeignText.Restore(user));
             }
         }
 
         _settingRoles = Array.FindAll(_settingRoles, name => name != request.Role);
-        Change(view with { Users = users, Roles = Without(view.Roles, request.Role) });
+        Change(view with { Users = users, Roles = Shared(view.Roles).Remove(request.Role) });
         Bytes -= AuthMemoryEstimate.Of(role);
         return new AuthRoleDeleteResponse();
     }
@@ -409,26 +413,22 @@ public sealed partial class AuthStore
         _backend.Put(Buckets.AuthUsers, user.Name.ToByteArray(), ForeignText.Restore(user));
         string name = ForeignText.Decode(user.Name.Span);
         Bytes += AuthMemoryEstimate.Of(user) - AuthMemoryEstimate.Of(view.Users.GetValueOrDefault(name));
-        Change(view with { Users = new Dictionary<string, User>(view.Users) { [name] = user } });
+        Change(view with { Users = Shared(view.Users).SetItem(name, user) });
     }
 
     /// <summary>
-    /// Returns a copy of a dictionary without one name. It copies and then removes, because a copy reuses the hash codes of the
-    /// names, whereas filtering into a new dictionary would compute them all again.
+    /// Returns users or roles as a tree whose versions share their nodes. Only the first change after loading copies them. Values
+    /// are compared by reference, so that a password that is set again replaces the old one (see <see cref="AuthView.Upholds"/>).
     /// </summary>
-    private static Dictionary<string, T> Without<T>(IReadOnlyDictionary<string, T> all, string name)
-    {
-        var rest = new Dictionary<string, T>(all);
-        rest.Remove(name);
-        return rest;
-    }
+    private static ImmutableSortedDictionary<string, T> Shared<T>(IReadOnlyDictionary<string, T> all)
+        where T : class => all.ToImmutableSortedDictionary<string, T>(StringComparer.Ordinal, ReferenceEqualityComparer.Instance);
 
     private void PutRole(AuthView view, Role role)
     {
         _backend.Put(Buckets.AuthRoles, role.Name.ToByteArray(), role.ToByteArray());
         string name = ForeignText.Decode(role.Name.Span);
         Bytes += AuthMemoryEstimate.Of(role) - AuthMemoryEstimate.Of(view.Roles.GetValueOrDefault(name));
-        Change(view with { Roles = new Dictionary<string, Role>(view.Roles) { [name] = role } });
+        Change(view with { Roles = Shared(view.Roles).SetItem(name, role) });
     }
 
     /// <summary>

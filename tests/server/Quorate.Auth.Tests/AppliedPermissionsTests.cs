@@ -100,6 +100,24 @@ public sealed class AppliedPermissionsTests
             Assert.Throws<EtcdException>(() => _store.Authenticate(login, 9)).Message);
     }
 
+    [Fact]
+    public void Adding_a_user_does_not_copy_the_others()
+    {
+        long Allocated(int from, int count)
+        {
+            long before = GC.GetAllocatedBytesForCurrentThread();
+            for (int user = from; user < from + count; user++)
+            {
+                _store.UserAdd(new AuthUserAddRequest { Name = $"{user}", Options = new() { NoPassword = true } });
+            }
+
+            return (GC.GetAllocatedBytesForCurrentThread() - before) / count;
+        }
+
+        long amongFew = Allocated(0, 300);
+        Assert.InRange(Allocated(300, 3000), 0, 2 * amongFew);
+    }
+
     private string Authorize(InternalRaftRequest request, byte[][] keysOfLease, bool endsLeasesWithoutUser = false)
     {
         try
