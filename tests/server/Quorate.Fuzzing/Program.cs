@@ -26,7 +26,7 @@ for (int i = 0; i < args.Length; i++)
 Target[] all =
 [
     new RaftTarget(), new PeerStreamTarget(), new SnapshotFileTarget(), new GatewayTarget(), new OptionsTarget(),
-    new RequestTarget(), new WalTarget(), new DatabaseTarget(), new HpackTarget(), new Http2Target(),
+    new RequestTarget(), new EntryTarget(), new WalTarget(), new DatabaseTarget(), new HpackTarget(), new Http2Target(),
 ];
 Console.WriteLine($"seed {seed}");
 bool found = false;

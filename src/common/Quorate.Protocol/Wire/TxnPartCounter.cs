@@ -1,3 +1,5 @@
+using static Google.Protobuf.WireFormat;
+
 namespace Quorate.Protocol.Wire;
 
 /// <summary>
@@ -14,11 +16,6 @@ internal static class TxnPartCounter
     /// </summary>
     private const int MaxDepth = 100;
 
-    private const int VarintType = 0;
-    private const int Fixed64Type = 1;
-    private const int BytesType = 2;
-    private const int Fixed32Type = 5;
-
     /// <summary>
     /// Returns the number of comparisons, operations and unknown fields. For a malformed message, it counts those before the
     /// error.
@@ -30,34 +27,22 @@ internal static class TxnPartCounter
     /// </param>
     private static int Count(ReadOnlySpan<byte> message, bool isTxn, int depth)
     {
-        int count = 0, position = 0;
-        while (depth > 0 && Varint.TryRead(message, ref position, out ulong tag))
+        // Every field of a transaction counts: it is a comparison, an operation or unknown. In an operation, only unknown fields
+        // count. They take memory because the parser keeps them.
+        int nested = 0, known = 0;
+        var reader = new WireFieldReader(message);
+        while (depth > 0 && reader.MoveNext())
         {
-            (int field, int type) = ((int)((uint)tag >> 3), (int)(tag & 7));
-            ulong number = 0;
-            if (type is VarintType or BytesType && !Varint.TryRead(message, ref position, out number))
+            if (reader.Type == WireType.LengthDelimited)
             {
-                break;
+                bool isNested = isTxn
+                    ? reader.FieldNumber is TxnRequest.SuccessFieldNumber or TxnRequest.FailureFieldNumber
+                    : reader.FieldNumber == RequestOp.RequestTxnFieldNumber;
+                nested += isNested ? Count(reader.Content, !isTxn, depth - 1) : 0;
+                known += !isTxn && reader.FieldNumber <= RequestOp.RequestTxnFieldNumber ? 1 : 0;
             }
-
-            // The parser uses only the lower 32 bits of a length.
-            uint length = type switch { BytesType => (uint)number, Fixed64Type => 8, Fixed32Type => 4, _ => 0 };
-            if (length > message.Length - position)
-            {
-                break;
-            }
-
-            // Every field of a transaction counts: it is a comparison, an operation or unknown. In an operation, only unknown
-            // fields count, which are those numbered above the nested transaction. They take memory because the parser keeps
-            // them.
-            count += isTxn || field > RequestOp.RequestTxnFieldNumber ? 1 : 0;
-            bool isNested = isTxn
-                ? field is TxnRequest.SuccessFieldNumber or TxnRequest.FailureFieldNumber
-                : field == RequestOp.RequestTxnFieldNumber;
-            count += isNested && type == BytesType ? Count(message.Slice(position, (int)length), !isTxn, depth - 1) : 0;
-            position += (int)length;
         }
 
-        return count;
+        return reader.FieldCount - known + nested;
     }
 }

@@ -34,12 +34,21 @@ internal ref struct WireFieldReader(ReadOnlySpan<byte> message)
     /// <summary>The deepest nesting of groups in the fields that were read so far.</summary>
     public int GroupDepth { get; private set; }
 
+    /// <summary>The number of fields that were read so far, including those inside groups and the ends of groups.</summary>
+    public int FieldCount { get; private set; }
+
+    /// <summary>Once <see cref="MoveNext"/> has returned false, whether it has met the end and not a malformed field.</summary>
+    public readonly bool IsAtEnd => _start == _message.Length;
+
+    /// <summary>Whether the field has this number and type for etcd too, which does not cut a wide tag.</summary>
+    public readonly bool Is(int number, WireType type) => _tag == MakeTag(number, type);
+
     /// <summary>Moves to the next field. A group counts as one field without content.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool MoveNext()
     {
         _start = _position;
-        return ReadField() && (Type != WireType.StartGroup || SkipGroup());
+        return ReadField() && Type != WireType.EndGroup && (Type != WireType.StartGroup || SkipGroup());
     }
 
     private bool SkipGroup()
@@ -61,7 +70,7 @@ internal ref struct WireFieldReader(ReadOnlySpan<byte> message)
     private bool ReadField()
     {
         ulong number = 0;
-        if (!Varint.TryRead(_message, ref _position, out _tag)
+        if (!Varint.TryRead(_message, ref _position, out _tag) || Type > WireType.Fixed32
             || (Type is WireType.Varint or WireType.LengthDelimited && !Varint.TryRead(_message, ref _position, out number)))
         {
             return false;
@@ -80,6 +89,7 @@ internal ref struct WireFieldReader(ReadOnlySpan<byte> message)
             return false;
         }
 
+        FieldCount++;
         Number = number;
         _length = (int)length;
         _position += _length;

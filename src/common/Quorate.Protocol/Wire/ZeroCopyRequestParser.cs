@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using static Google.Protobuf.WireFormat;
 
 namespace Quorate.Protocol.Wire;
 
@@ -17,9 +18,6 @@ internal static class ZeroCopyRequestParser
     /// </summary>
     private const int LargeField = 4096;
 
-    private const int VarintType = 0;
-    private const int BytesType = 2;
-
     /// <exception cref="InvalidProtocolBufferException">The data is malformed.</exception>
     public static InternalRaftRequest Parse(ReadOnlyMemory<byte> data) => Merge(new InternalRaftRequest(), data);
 
@@ -28,21 +26,15 @@ internal static class ZeroCopyRequestParser
     {
         ReadOnlySpan<byte> bytes = data.Span;
         int merged = 0;
-        for (int start = 0, end = 0; bytes.Length - start > LargeField; start = end)
+        var reader = new WireFieldReader(bytes);
+        while (bytes.Length - merged > LargeField && reader.MoveNext()
+            && reader.Type is WireType.Varint or WireType.LengthDelimited)
         {
-            if (!Varint.TryRead(bytes, ref end, out ulong tag) || (tag & 7) is not (VarintType or BytesType)
-                || !Varint.TryRead(bytes, ref end, out ulong number)
-                || ((tag & 7) == BytesType && number > (ulong)(bytes.Length - end)))
+            if (reader.Content.Length >= LargeField)
             {
-                break;
-            }
-
-            ReadOnlyMemory<byte> content = data.Slice(end, (tag & 7) == BytesType ? (int)number : 0);
-            end += content.Length;
-            if (content.Length >= LargeField)
-            {
+                (int start, int end) = (reader.Extent.Start.Value, reader.Extent.End.Value);
                 message.MergeFrom(bytes[merged..start]);
-                merged = TryMergeField(message, tag >> 3, content) ? end : start;
+                merged = TryMergeField(message, reader.FieldNumber, data[(end - reader.Content.Length)..end]) ? end : start;
             }
         }
 
@@ -54,7 +46,7 @@ internal static class ZeroCopyRequestParser
     /// Merges a large field without copying it, if it leads to the value of a put, either a plain one or one in a transaction's
     /// success branch; otherwise returns false. Nested transactions are left to the protobuf library, which limits their depth.
     /// </summary>
-    private static bool TryMergeField(IMessage message, ulong field, ReadOnlyMemory<byte> content)
+    private static bool TryMergeField(IMessage message, int field, ReadOnlyMemory<byte> content)
     {
         switch (message, field)
         {

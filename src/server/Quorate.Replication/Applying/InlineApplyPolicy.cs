@@ -1,6 +1,7 @@
 using Quorate.Protocol;
 using Quorate.Protocol.Wire;
 using Quorate.Raft;
+using static Google.Protobuf.WireFormat;
 
 namespace Quorate.Replication.Applying;
 
@@ -58,26 +59,17 @@ internal static class InlineApplyPolicy
     /// </summary>
     private static bool All(ReadOnlySpan<byte> message, FieldTest test)
     {
-        const int Number = 0, Delimited = 2;
-        for (int position = 0, fields = 0; position < message.Length; fields++)
+        var reader = new WireFieldReader(message);
+        while (reader.MoveNext())
         {
-            if (fields == MaxFields || !Varint.TryRead(message, ref position, out ulong tag)
-                || !Varint.TryRead(message, ref position, out ulong value))
-            {
-                return false;
-            }
-
-            if ((tag & 7) == Delimited && value <= (ulong)(message.Length - position)
-                && test((int)(tag >> 3), message.Slice(position, (int)value)))
-            {
-                position += (int)value;
-            }
-            else if ((tag & 7) != Number)
+            bool passes = reader.Type == WireType.Varint
+                || (reader.Type == WireType.LengthDelimited && test(reader.FieldNumber, reader.Content));
+            if (!passes || reader.HasWideTag || reader.FieldCount > MaxFields)
             {
                 return false;
             }
         }
 
-        return true;
+        return reader.IsAtEnd;
     }
 }

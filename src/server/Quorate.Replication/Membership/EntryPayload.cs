@@ -4,6 +4,7 @@ using Quorate.Auth;
 using Quorate.Protocol;
 using Quorate.Protocol.Membership;
 using Quorate.Protocol.Wire;
+using static Google.Protobuf.WireFormat;
 
 namespace Quorate.Replication.Membership;
 
@@ -16,6 +17,9 @@ internal static class EntryPayload
     private const string MembersPath = "/0/members/";
     private const string AttributesPath = "/attributes";
     private const string VersionPath = "/0/version";
+
+    /// <summary>The field that only v2 requests have. It is either their method, or the request in another message.</summary>
+    private const int V2Field = 2;
 
     /// <summary>
     /// Limit on nested messages; each nested transaction counts twice. The applier's stack has room for several times as many.
@@ -30,65 +34,28 @@ internal static class EntryPayload
     /// </summary>
     public static bool TryReadId(ReadOnlySpan<byte> data, out ulong id, out bool isV2)
     {
-        id = 0;
-        isV2 = false;
-        ulong firstField = 0;
-        int position = 0;
-        while (position < data.Length)
+        (id, isV2) = (0, false);
+        ulong? ofHeader = null;
+        var reader = new WireFieldReader(data);
+        while (reader.MoveNext())
         {
-            if (!Varint.TryRead(data, ref position, out ulong tag))
+            if (reader.Is(InternalRaftRequest.IDFieldNumber, WireType.Varint))
             {
-                return false;
+                id = reader.Number;
             }
-
-            switch (tag & 7)
+            else if (reader.Is(InternalRaftRequest.HeaderFieldNumber, WireType.LengthDelimited))
             {
-                case 0:
-                    if (!Varint.TryRead(data, ref position, out ulong number))
-                    {
-                        return false;
-                    }
-
-                    if (tag >> 3 == 1)
-                    {
-                        firstField = number;
-                    }
-
-                    break;
-                case 1:
-                    position += 8;
-                    break;
-                case 2:
-                    if (!Varint.TryRead(data, ref position, out ulong length) || length > (ulong)(data.Length - position))
-                    {
-                        return false;
-                    }
-
-                    ReadOnlySpan<byte> content = data.Slice(position, (int)length);
-                    position += (int)length;
-                    switch (tag >> 3)
-                    {
-                        case 2:
-                            isV2 = true;
-                            id = IsMethod(content) || !TryReadId(content, out ulong inner, out _) ? firstField : inner;
-                            return true;
-                        case 100 when !TryReadFirst(content, out id):
-                            return false;
-                        case 100:
-                            return true;
-                    }
-
-                    break;
-                case 5:
-                    position += 4;
-                    break;
-                default:
-                    return false;
+                ofHeader = ReadId(reader.Content) ?? ofHeader ?? 0;
+            }
+            else if (ofHeader is null && reader.Is(V2Field, WireType.LengthDelimited))
+            {
+                (id, isV2) = (IsMethod(reader.Content) ? id : ReadId(reader.Content) ?? id, true);
+                return true;
             }
         }
 
-        id = firstField;
-        return true;
+        id = ofHeader ?? id;
+        return reader.IsAtEnd;
     }
 
     /// <summary>
@@ -127,39 +94,31 @@ internal static class EntryPayload
             return Translate(data);
         }
 
-        // Fields are in ascending order, and the last one is the kind of the request. Only requests about the membership need
-        // parsing, and their field numbers begin at FirstMembershipField.
-        ulong last = 0;
-        int position = 0;
-        while (position < data.Length && Varint.TryRead(data.Span, ref position, out ulong tag)
-            && Varint.TryRead(data.Span, ref position, out ulong value))
+        for (var reader = new WireFieldReader(data.Span); reader.MoveNext();)
         {
-            last = tag >> 3;
-            position += (tag & 7) == 2 ? (int)value : 0;
+            if (reader.FieldNumber >= FirstMembershipField)
+            {
+                return Parse(data);
+            }
         }
 
-        return last >= FirstMembershipField ? Parse(data) : null;
+        return null;
     }
 
     /// <summary>Parses a v2 request. Its key and value need not be UTF-8.</summary>
     public static Request ParseV2(ReadOnlyMemory<byte> data)
     {
-        byte[] message = data.ToArray();
-        var input = new CodedInputStream(message);
-        while (input.ReadTag() is > 0 and uint tag)
+        ReadOnlySpan<byte> message = data.Span;
+        for (var reader = new WireFieldReader(message); reader.MoveNext();)
         {
-            if (tag == WireFormat.MakeTag(2, WireFormat.WireType.LengthDelimited))
+            if (reader.Is(V2Field, WireType.LengthDelimited))
             {
-                // Field 2 is either the method, or the request wrapped in another message.
-                ByteString content = input.ReadBytes();
-                message = IsMethod(content.Span) ? message : content.ToByteArray();
+                message = IsMethod(reader.Content) ? message : reader.Content;
                 break;
             }
-
-            input.SkipLastField();
         }
 
-        return Request.Parser.ParseFrom(ForeignText.Substitute(message, Request.Descriptor));
+        return Request.Parser.ParseFrom(ForeignText.Substitute(message.ToArray(), Request.Descriptor));
     }
 
     /// <summary>
@@ -256,11 +215,15 @@ internal static class EntryPayload
         text.SequenceEqual("PUT"u8) || text.SequenceEqual("POST"u8) || text.SequenceEqual("DELETE"u8)
         || text.SequenceEqual("QGET"u8) || text.SequenceEqual("SYNC"u8);
 
-    private static bool TryReadFirst(ReadOnlySpan<byte> header, out ulong id)
+    /// <summary>Reads the id of a header or a v2 request, which have it in the same field.</summary>
+    private static ulong? ReadId(ReadOnlySpan<byte> message)
     {
-        id = 0;
-        int position = 0;
-        return header.Length == 0 || header[0] != 0x08 || (Varint.TryRead(header, ref position, out _)
-            && Varint.TryRead(header, ref position, out id));
+        ulong? id = null;
+        for (var reader = new WireFieldReader(message); reader.MoveNext();)
+        {
+            id = reader.Is(RequestHeader.IDFieldNumber, WireType.Varint) ? reader.Number : id;
+        }
+
+        return id;
     }
 }
