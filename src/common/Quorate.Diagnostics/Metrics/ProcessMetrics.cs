@@ -42,7 +42,7 @@ internal static class ProcessMetrics
 
         try
         {
-            return Directory.EnumerateFileSystemEntries(OperatingSystem.IsLinux() ? "/proc/self/fd" : "/dev/fd").Count();
+            return OperatingSystem.IsLinux() ? LinuxDescriptorCount.Read() : Directory.GetFileSystemEntries("/dev/fd").Length;
         }
         catch (DirectoryNotFoundException)
         {
