@@ -11,5 +11,5 @@ return ProgramHost.Run(() => RunAsync().GetAwaiter().GetResult(), mayBeService: 
 Task<int> RunAsync()
 {
     Supervisor.Default.Run("container-size", () => Task.Run(MemoryLimitWatcher.FollowAsync), CancellationToken.None);
-    return ProxyProgram.Takes(args) ? ProxyProgram.RunAsync(args) : EtcdProgram.RunAsync(args);
+    return ProxyProgram.Takes(args) ? ProxyProgram.RunAsync(args) : EtcdProgram.RunAsync(args, ownsProcess: true);
 }

@@ -2,6 +2,7 @@ using System.Text;
 using Grpc.Core;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Processes;
 using Quorate.Etcdctl.Commands;
 using Quorate.Etcdctl.Output;
 using Quorate.Tools;

@@ -12,6 +12,7 @@ using Quorate.Replication.Restarting;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Hosting.Discovery;
 using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Hosting.Network;
 using Quorate.Server.Hosting.Startup;
 using Quorate.Server.Logging;
 using Quorate.Server.Replication;
@@ -33,7 +34,10 @@ public static partial class EtcdProgram
 
     private const string Unsupported = "Refusing to run etcd on unsupported architecture since ETCD_UNSUPPORTED_ARCH is not set";
 
-    public static async Task<int> RunAsync(string[] arguments)
+    public static Task<int> RunAsync(string[] arguments) => RunAsync(arguments, ownsProcess: false);
+
+    /// <param name="ownsProcess">Whether no other code runs in this process, which might need the system's CAs.</param>
+    internal static async Task<int> RunAsync(string[] arguments, bool ownsProcess)
     {
         if (ProgramVersion.Architecture is not ("amd64" or "arm64" or "ppc64le" or "s390x")
             && Environment.GetEnvironmentVariable("ETCD_UNSUPPORTED_ARCH") != ProgramVersion.Architecture)
@@ -51,6 +55,11 @@ public static partial class EtcdProgram
             {
                 Console.Out.Write(ProgramVersion.Text(options.CompatVersion));
                 return 0;
+            }
+
+            if (ownsProcess && !TlsSettingsFactory.MayUseSystemCas(options))
+            {
+                SystemCaLoadSkipper.Skip();
             }
 
             return await RunAsync(options, arguments).ConfigureAwait(false);

@@ -2,10 +2,13 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Certificates;
 
-/// <summary>etcdctl reads the operating system's list of certificate authorities only if it may need them.</summary>
+/// <summary>The programs read the operating system's list of certificate authorities only if they may need them.</summary>
 public sealed class SystemCaLoadSkipperTests : IAsyncLifetime
 {
     private const string Variable = "SSL_CERT_FILE";
+
+    /// <summary>More bytes than a program reads otherwise.</summary>
+    private const int LargeSize = 16 << 20;
 
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-authorities-").FullName;
     private readonly Host _host = Host.Loopback();
@@ -15,16 +18,20 @@ public sealed class SystemCaLoadSkipperTests : IAsyncLifetime
 
     private string Certificate => $"{_directory}/data/fixtures/client/cert.pem";
 
+    private string LargeFile => $"{_directory}/large.pem";
+
     private string[] Flags => [$"--endpoints={Url}", "--command-timeout=60s", "--dial-timeout=60s", $"--cacert={Certificate}"];
 
     public async ValueTask InitializeAsync()
     {
         string peer = $"http://{_host.Address}:2380";
+        await File.WriteAllLinesAsync(LargeFile, Enumerable.Repeat(new string('#', 127), LargeSize / 128));
         _member = RunningProgram.Start(Programs.Etcd,
         [
             $"--data-dir={_directory}/data", $"--listen-client-urls={Url}", $"--advertise-client-urls={Url}", "--auto-tls",
             $"--listen-peer-urls={peer}", $"--initial-advertise-peer-urls={peer}", $"--initial-cluster=default={peer}",
-        ]);
+            "--peer-auto-tls",
+        ], environment: new Dictionary<string, string> { [Variable] = LargeFile });
         await _member.PrintedAsync("ready to serve client requests");
     }
 
@@ -38,17 +45,21 @@ public sealed class SystemCaLoadSkipperTests : IAsyncLifetime
     /// Also checks that a command run by "etcdctl lock" inherits the variable SSL_CERT_FILE, which names the system CA file.
     /// </summary>
     [Fact]
-    public async Task Etcdctl_does_not_open_the_system_CA_file_if_cacert_is_given()
+    [LinuxOnly]
+    public async Task Etcdctl_does_not_read_the_system_CA_file_if_cacert_is_given()
     {
-        // The system CA file is a named pipe without a writer, so a program that opens it hangs.
-        string pipe = $"{_directory}/pipe";
-        await Command.OutputAsync("mkfifo", [pipe]);
+        string printed = await Command.OutputAsync(Programs.Etcdctl,
+            [.. Flags, "lock", "name", "--", "sh", "-c", $"cat /proc/$PPID/io; printenv {Variable}"],
+            environment: new Dictionary<string, string> { [Variable] = LargeFile });
 
-        string printed = await Command.OutputAsync(Programs.Etcdctl, [.. Flags, "lock", "name", "--", "printenv", Variable],
-            environment: new Dictionary<string, string> { [Variable] = pipe });
-
-        Assert.Equal(pipe, printed.Trim());
+        Assert.InRange(BytesRead(printed), 1, LargeSize);
+        Assert.EndsWith(LargeFile, printed.Trim());
     }
+
+    [Fact]
+    [LinuxOnly]
+    public void A_member_that_verifies_nothing_against_the_system_CAs_does_not_read_them() =>
+        Assert.InRange(BytesRead(File.ReadAllText($"/proc/{_member.Id}/io")), 1, LargeSize);
 
     [Fact]
     public async Task Make_mirror_verifies_the_destination_with_the_system_CAs_even_if_cacert_is_given_for_the_source()
@@ -63,4 +74,7 @@ public sealed class SystemCaLoadSkipperTests : IAsyncLifetime
             async () => (await Command.OutputAsync(Programs.Etcdctl, [.. Flags, "get", "to/key"])).Contains("value"),
             () => mirror.Output);
     }
+
+    /// <summary>Parses the first line of /proc/PID/io.</summary>
+    private static long BytesRead(string io) => long.Parse(io.Split(' ', '\n')[1]);
 }

@@ -9,6 +9,7 @@ using Quorate.Server.Replication;
 using Quorate.Server.Security;
 using Quorate.Storage.Files;
 using Quorate.Transport.Issuing;
+using Quorate.Transport.Proxies;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Hosting.Network;
@@ -65,6 +66,23 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
     /// </summary>
     public void Watch(Member member) => new CertificateMonitor(member, [.. ListUses()], _secret is null ? null
         : new ClusterSecretMonitor(member, _flags.Secret, _secret, Peers.Callers!, Clients.Callers!, log)).Start();
+
+    /// <summary>
+    /// Whether any connection could ever be verified against the CAs of the operating system. Even a member without TLS may be
+    /// told to call a peer at an https URL.
+    /// </summary>
+    public static bool MayUseSystemCas(EtcdOptions options)
+    {
+        static bool Has(Flag<string> flag) => flag.Value.Length > 0;
+
+        SecurityFlags flags = options.Security;
+        bool forPeers = !Has(flags.PeerTrustedCaFile)
+            && (!flags.PeerAutoTls.Value || Has(flags.PeerCertFile) || flags.PeerClientCertAuth.Value);
+        bool forClients = !Has(flags.TrustedCaFile)
+            && (flags.ClientCertAuth.Value || (options.Join.IsUsed && !Has(options.Join.CaCert)));
+        return (!flags.Secret.IsUsed && (forPeers || forClients)) || options.Discovery.Endpoints.Value.Count > 0
+            || options.Tracing.Enable.Value || (options.Join.IsUsed && WebProxies.IsConfigured);
+    }
 
     private static ReloadingFile<ClusterSecret>? OpenSecret(ClusterSecretFlags flags, EtcdLog log)
     {

@@ -1,11 +1,11 @@
 using System.Runtime.InteropServices;
 using System.Security.Cryptography.X509Certificates;
 
-namespace Quorate.Etcdctl.Commands;
+namespace Quorate.Diagnostics.Processes;
 
 /// <summary>
 /// Keeps .NET from loading the system's CA certificates. On Linux, it parses all of them before it builds its first certificate
-/// chain, even if they are not trusted for that chain. That takes longer than the rest of a command.
+/// chain, even if they are not trusted for that chain. That takes as long as the rest of a start.
 /// </summary>
 internal static partial class SystemCaLoadSkipper
 {
