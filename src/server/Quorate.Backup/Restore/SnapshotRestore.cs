@@ -103,6 +103,7 @@ internal static class SnapshotRestore
             int data = count % Sector == HashSize ? count - HashSize : count;
             hash.AppendData(chunk, 0, data);
             target.Write(length, chunk.AsSpan(0, data));
+            target.StartWriteback(length, data);
             stored = chunk[data..count];
         }
 

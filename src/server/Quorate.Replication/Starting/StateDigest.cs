@@ -73,6 +73,7 @@ internal static class StateDigest
     {
         UInt128 sum = 0;
         var seen = new HashSet<ulong>();
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         Span<byte> digest = stackalloc byte[SHA256.HashSizeInBytes];
         BoltCursor cursor = transaction.Bucket(Buckets.Key)!.Cursor();
         for (bool hasRow = cursor.Last(); hasRow; hasRow = cursor.Previous())
@@ -95,7 +96,8 @@ internal static class StateDigest
 
             if (!RevisionKey.Decode(cursor.Key).IsTombstone)
             {
-                SHA256.HashData(cursor.Value, digest);
+                hash.AppendData(cursor.Value);
+                hash.GetHashAndReset(digest);
                 sum += BinaryPrimitives.ReadUInt128BigEndian(digest);
             }
         }
