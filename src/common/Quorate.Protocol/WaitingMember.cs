@@ -23,6 +23,9 @@ internal sealed record WaitingMember(string Name, string Run, IReadOnlyList<stri
     /// <summary>The member's peer URLs; empty if it runs Quorate 0.3.0, which does not report them.</summary>
     public IReadOnlyList<string> PeerUrls { get; init; } = [];
 
+    /// <summary>Whether the member has data, or has not looked yet. 0.6.0 does not report it.</summary>
+    public bool MayHaveData { get; init; }
+
     /// <summary>What has kept the member from joining for some seconds, and the remedy; otherwise null.</summary>
     public string? Problem { get; init; }
 
@@ -49,6 +52,7 @@ internal sealed record WaitingMember(string Name, string Run, IReadOnlyList<stri
                 root.GetProperty("obstacle").GetString())
             {
                 PeerUrls = Optional("peers")?.Split(',', StringSplitOptions.RemoveEmptyEntries) ?? [],
+                MayHaveData = root.TryGetProperty("mayHaveData", out JsonElement data) && data.GetBoolean(),
                 Problem = Optional("problem"),
                 OtherData = Optional("otherData"),
             };
@@ -74,6 +78,7 @@ internal sealed record WaitingMember(string Name, string Run, IReadOnlyList<stri
             writer.WriteBoolean("learner", StaysLearner);
             writer.WriteString("obstacle", Obstacle);
             writer.WriteString("peers", string.Join(',', PeerUrls));
+            writer.WriteBoolean("mayHaveData", MayHaveData);
             writer.WriteString("problem", Problem);
             writer.WriteString("otherData", OtherData);
             writer.WriteEndObject();

@@ -129,6 +129,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         _directory is { HasData: true } ? "has data now; restart it unless it starts by itself" : _obstacle ?? FindCallers())
     {
         PeerUrls = _options.PeerUrls,
+        MayHaveData = _directory is not { HasData: false },
         Problem = _stuck?.Explanation,
         OtherData = FindOtherData(),
     };

@@ -158,7 +158,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         }
 
         // A learner that "member replace" has added is checked too, because the leader would not promote it.
-        if (own is null || (own.IsLearner && !settings.StaysLearner))
+        if (own is null || (own is { IsLearner: true, IsStarted: false } && !settings.StaysLearner))
         {
             CheckFitness([.. voters.Select(each => each.Answer)], isAdded: own is not null);
         }

@@ -156,7 +156,7 @@ internal sealed class PostJoinReconciler(JoinSettings settings, Member member, I
             // Removing the holder is refused as unsafe while the others cannot call this member, but an update is not.
             throw JoinWaitException.ForOperator("another member is listed at its new peer URL",
                 $"{holder.Label} no longer runs there", $"free that URL with `etcdctl member update {holder.HexId} "
-                + $"--peer-urls={holder.PeerUrls[0].Split(':')[0]}://{holder.HexId}.invalid:2380`");
+                + $"--peer-urls={_options.PeerUrls[0].Split(':')[0]}://{holder.HexId}.invalid:2380`");
         }
 
         await ClusterFinder.ChangeAsync(network.UpdateAsync(listing.Endpoint, member.Id, _options.PeerUrls, member.Ending),

@@ -4,6 +4,7 @@ using Quorate.Replication.Context;
 using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
+using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Joining;
@@ -13,6 +14,8 @@ internal sealed class RivalHosts(JoinSettings settings, MemberOptions options, I
 {
     /// <summary>A refused member may be restarted for months, while the other cluster keeps replacing its hosts.</summary>
     private const int MaxHosts = 9;
+
+    private const string PeerPrefix = "peer ";
 
     private readonly MarkerFile _file = options.Record.Rival;
 
@@ -39,17 +42,15 @@ internal sealed class RivalHosts(JoinSettings settings, MemberOptions options, I
         foreach ((string url, string address, string cluster) in
             Stored.Where(host => settings.Urls.Contains(host.Url) && host.Cluster != $"{own}"))
         {
-            // Find the host by its URL and address, or else by its URL alone if that names a single host, whose address may have
-            // changed. If DNS no longer lists the host, as may happen while it is down, use the recorded address.
-            EndpointResult<HostState>? host = JoinEndpoint.Parse(address) is not null
-                ? await EndpointResult<HostState>.OfAsync(new JoinEndpoint(address), ask).ConfigureAwait(false)
-                : Array.Find(seen, each => each.Endpoint == new JoinEndpoint(url, address))
-                    ?? Array.Find(seen, each => each.Endpoint.Url == url && (address.Length == 0 || settings.Urls.Count > 1));
+            bool isPeer = address.StartsWith(PeerPrefix, StringComparison.Ordinal);
+            EndpointResult<HostState>? host = isPeer ? null : await LocateAsync(url, address, seen, ask).ConfigureAwait(false);
             JoinEndpoint endpoint = host?.Endpoint ?? new JoinEndpoint(url, address);
-            bool remains = host?.Answer is { } state ? RivalClusterRules.RemainsRival(own, state)
-                : !endpoint.IsAmong(options.ClientUrls) && await EndpointResult<WaitingMember>
-                    .OfAsync(endpoint, at => network.DescribeAsync(at, cancellation)).ConfigureAwait(false) is { Answer: null };
-            if (remains)
+            bool isGone = isPeer
+                ? (await Task.WhenAll(seen.Select(each => IsGoneAsync(each.Endpoint, each.Answer, address[PeerPrefix.Length..])))
+                    .ConfigureAwait(false)).Contains(true)
+                : (host?.Answer is null && endpoint.IsAmong(options.ClientUrls))
+                    || await IsGoneAsync(endpoint, host?.Answer, peerUrl: null).ConfigureAwait(false);
+            if (!isGone)
             {
                 return StartErrors.TwoClusters(options, $"{own}", $"{endpoint}", $"{cluster} when it last responded; if that "
                     + $"cluster is gone for good, delete {_file.Path}, or start its emptied hosts first");
@@ -57,23 +58,47 @@ internal sealed class RivalHosts(JoinSettings settings, MemberOptions options, I
         }
 
         return null;
+
+        async Task<bool> IsGoneAsync(JoinEndpoint endpoint, HostState? state, string? peerUrl)
+        {
+            bool IsThatHost(IReadOnlyList<string> urls) => peerUrl is null || urls.Contains(peerUrl);
+            return state is not null ? IsThatHost(state.PeerUrls) && !RivalClusterRules.RemainsRival(own, state)
+                : await EndpointResult<WaitingMember>.OfAsync(endpoint, at => network.DescribeAsync(at, cancellation))
+                    .ConfigureAwait(false) is { Answer: { MayHaveData: false } empty } && IsThatHost(empty.PeerUrls);
+        }
     }
 
     /// <summary>
-    /// An endpoint that no member advertises may be a load balancer, whose later responses would say nothing about the hosts with
-    /// the data. Then the client URLs of the voters are recorded in place of its address.
+    /// Finds a host by its URL and address, or else by its URL alone if that names a single host, whose address may have changed.
+    /// Returns null if DNS no longer lists the host, as may happen while it is down.
+    /// </summary>
+    private async Task<EndpointResult<HostState>?> LocateAsync(string url, string address, EndpointResult<HostState>[] seen,
+        Func<JoinEndpoint, Task<HostState>> ask) => JoinEndpoint.Parse(address) is not null
+            ? await EndpointResult<HostState>.OfAsync(new JoinEndpoint(address), ask).ConfigureAwait(false)
+            : Array.Find(seen, each => each.Endpoint == new JoinEndpoint(url, address))
+                ?? Array.Find(seen, each => each.Endpoint.Url == url && (address.Length == 0 || settings.Urls.Count > 1));
+
+    /// <summary>
+    /// Only a client URL that a single host advertises is known to lead to that host. Any other endpoint may be a load balancer,
+    /// whose later responses would say nothing about the hosts with the data. Then the voters are recorded in place of its
+    /// address, each by such a client URL, or else by its peer URL.
     /// </summary>
     private IEnumerable<Host> HostsOf(EndpointResult<HostState> rival)
     {
         (JoinEndpoint endpoint, HostState cluster) = (rival.Endpoint, rival.Answer!);
-        bool isMember = endpoint.IsAmong(cluster.Members.SelectMany(member => member.ClientUrls));
+        IEnumerable<string> UrlsOf(ClusterMember member) => DialableUrls.Of(member.ClientUrls, member.PeerUrls);
+        IEnumerable<string> Exclusive(ClusterMember member) => UrlsOf(member).Except(options.ClientUrls)
+            .Except(cluster.Members.Where(other => other.Id != member.Id).SelectMany(UrlsOf));
+
+        bool isMember = endpoint.IsAmong(cluster.Members.SelectMany(Exclusive));
         return cluster.Members.Where(member => !isMember && !member.IsLearner && !member.IsAtAnyOf(options.PeerUrls))
-            .SelectMany(voter => DialableUrls.Of(voter.ClientUrls, voter.PeerUrls)
-                .Where(url => JoinEndpoint.Parse(url) is not null).Take(1))
+            .Where(voter => voter.HasPublished)
+            .Select(voter => Exclusive(voter).FirstOrDefault(url => JoinEndpoint.Parse(url) is not null)
+                ?? PeerPrefix + voter.PeerUrls[0])
             .DefaultIfEmpty(endpoint.Address ?? "").Select(address => new Host(endpoint.Url, address, $"{cluster}"));
     }
 
     /// <param name="Url">The URL of --join that led to the host.</param>
-    /// <param name="Address">An IP address of that URL, a client URL behind it, or empty.</param>
+    /// <param name="Address">An IP address of that URL, a client URL or a prefixed peer URL behind it, or empty.</param>
     private sealed record Host(string Url, string Address, string Cluster);
 }

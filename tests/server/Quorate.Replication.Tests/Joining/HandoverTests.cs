@@ -389,6 +389,23 @@ public sealed class HandoverTests
         Assert.Matches($"^{expected}$", Members);
     }
 
+    [Fact]
+    public void A_voter_that_has_lost_its_disk_and_cannot_rejoin_opens_its_client_port_only_without_a_quorum()
+    {
+        bool isClosed = false;
+        _cluster[2].Wipe();
+        _cluster[2].Adjust = options => options with { Name = "renamed" };
+        _ = _joining.Start(_cluster[2], new JoinSettings([_cluster[0].ClientUrl]) { Voters = 3 });
+        _joining[_cluster[2]].StandBy = closes => Task.FromResult(isClosed = closes);
+
+        _cluster.RunFor(s_patience);
+        Assert.True(isClosed);
+
+        _cluster[1].Crash();
+        _cluster.RunFor(3 * s_patience);
+        Assert.False(isClosed);
+    }
+
     private DrainResponse Drain(string name) => _cluster.RunningMachines.Where(each => !each.Running.Stopped.IsCompleted).ToList()
         .Select(each => _cluster.Wait(((IMember)each.Running).DrainAsync(new DrainRequest { Name = name })))
         .MaxBy(response => response.Outcome)!;

@@ -341,6 +341,41 @@ public sealed class RestoreMistakeTests
         Assert.True(stale.Running.IsReady);
     }
 
+    [Fact]
+    public void A_refused_restore_waits_for_voters_that_advertise_only_a_load_balancer()
+    {
+        VirtualMember stale = _cluster.AddMachine("d");
+        _cluster.Machines.ForEach(machine =>
+            machine.Adjust = options => options with { ClientUrls = ["http://balancer:2379"] });
+        Bootstrap(_cluster.Machines[..3]);
+        RestoreAlone(stale, _cluster[0].Running.Id);
+        AssertRefused(stale);
+
+        _cluster.Machines[..3].ForEach(machine => machine.Wipe());
+        _cluster.Machines[..2].ForEach(machine => _ = _joining.Start(machine));
+        AssertRefused(stale);
+
+        _ = _joining.Start(_cluster[2]);
+        _joining.Join(_joining.Balancers["http://balancer:2379"] = stale);
+        Assert.True(stale.Running.IsReady);
+    }
+
+    [Fact]
+    public void A_host_that_is_starting_with_its_data_does_not_count_as_emptied()
+    {
+        Bootstrap(_cluster.Machines);
+        VirtualMember stale = _cluster.AddMachine("d");
+        RestoreAlone(stale, _cluster[0].Running.Id);
+        AssertRefused(stale);
+
+        _cluster.Machines[..2].ForEach(machine => machine.Wipe());
+        _cluster[2].Stop();
+        _cluster[2].IgnoresQuestions = true;
+        _cluster.Machines[..3].ForEach(machine => _ = _joining.Start(machine));
+
+        AssertRefused(stale);
+    }
+
     private static void RestoreAlone(VirtualMember machine, ulong ancestor = 0) =>
         Restore(machine, [(machine.Name, [Placeholder])], ancestor);
 
