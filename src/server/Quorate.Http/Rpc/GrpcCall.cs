@@ -47,7 +47,9 @@ internal sealed class GrpcCall : ClientCall
     /// <summary>Whether the request's headers declare gzip. Requests may then be compressed, and so may responses.</summary>
     public bool IsCompressed => _head.IsCompressed;
 
-    public bool IsFromGo => MetadataOf("user-agent")?.Contains("grpc-go/", StringComparison.Ordinal) == true;
+    public bool IsFromGo => IsGo(MetadataOf("user-agent"));
+
+    public static bool IsGo(string? userAgent) => userAgent?.Contains("grpc-go/", StringComparison.Ordinal) == true;
 
     public HttpContext Http => _http ??= Stream.CreateContext();
 

@@ -54,9 +54,11 @@ internal sealed record HostCapacityCheck(string Obstacle = "", string Doubt = ""
     }
 
     /// <summary>
-    /// Whether the data nearly fills a limit that is lower than the cluster's. The limit must be more than one percent
-    /// lower, because limits that are derived from the disk or the memory differ a little even between hosts of the same type.
+    /// Whether a limit is more than one percent lower than another. Limits that are derived from the disk or the memory differ a
+    /// little even between hosts of the same type.
     /// </summary>
-    private static bool IsTooLow(long limit, long used, long ofCluster) =>
-        used >= FullShare * limit && limit < 0.99 * ofCluster;
+    public static bool IsLower(long limit, long other) => limit < 0.99 * other;
+
+    /// <summary>Whether the data nearly fills a limit that is lower than the cluster's.</summary>
+    private static bool IsTooLow(long limit, long used, long ofCluster) => used >= FullShare * limit && IsLower(limit, ofCluster);
 }

@@ -29,7 +29,8 @@ internal sealed class VoterMemory(MemberContext local)
 
     /// <summary>The absent voters whose last limit is below both this member's limit and its data.</summary>
     public IEnumerable<ClusterMember> Outgrown => local.Cluster.Voters.Where(voter => !Reaches(voter.Id)
-        && _limits.GetValueOrDefault(voter.Id) < Math.Min(_heap.DataBytes, 0.99 * _heap.DataLimit));
+        && _limits.GetValueOrDefault(voter.Id) is long limit && limit < _heap.DataBytes
+        && HostCapacityCheck.IsLower(limit, _heap.DataLimit));
 
     /// <summary>Returns the highest limit that a quorum of the running voters has, by the last poll of the peers.</summary>
     public long FindQuorumLimit()

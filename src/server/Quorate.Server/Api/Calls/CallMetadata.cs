@@ -37,8 +37,7 @@ internal static class CallMetadata
         return token is null ? null : WithoutScheme(token);
     }
 
-    public static bool IsFromGo(ServerCallContext call) =>
-        HttpOf(call).Request.Headers.UserAgent.ToString().Contains("grpc-go/", StringComparison.Ordinal);
+    public static bool IsFromGo(ServerCallContext call) => GrpcCall.IsGo(HttpOf(call).Request.Headers.UserAgent);
 
     /// <summary>Returns the time until the call's deadline, but at most an hour.</summary>
     public static TimeSpan TimeLeft(ServerCallContext call) =>
