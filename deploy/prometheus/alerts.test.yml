@@ -219,3 +219,11 @@ tests:
     promql_expr_test:
       - {expr: &spares 'count(ALERTS{alertname="EtcdLastSpareGone", alertstate="firing"})', eval_time: 35m, exp_samples: []}
       - {expr: *spares, eval_time: 95m, exp_samples: [{labels: '{}', value: 1}]}
+
+  - name: a member has skipped an entry
+    interval: 1m
+    input_series:
+      - {series: 'quorate_cluster_concerns{job="etcd", kind="entry_skipped"}', values: 0x5 1x5}
+    promql_expr_test:
+      - {expr: &skipped 'count(ALERTS{alertname="EtcdEntrySkipped", alertstate="firing"})', eval_time: 4m, exp_samples: []}
+      - {expr: *skipped, eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}

@@ -121,6 +121,14 @@ groups:
           summary: 'The keys of etcd member {{ $labels.instance }} differ from those of a majority'
           description: 'It serves no clients. Its log says since which revision. Stop it, keep a copy of its data directory, and run etcdctl member replace.'
 
+      - alert: EtcdEntrySkipped
+        expr: max by (job) (quorate_cluster_concerns{job="etcd", kind="entry_skipped"}) > 0
+        labels: {severity: critical}
+        annotations:
+          runbook: docs/operations/runbooks/diverged-member.md
+          summary: 'A member of etcd cluster {{ $labels.job }} has skipped a log entry that it cannot read'
+          description: 'It may lack a write. "etcdctl member status" names the member.'
+
       - alert: EtcdMembersDiffer
         expr: quorate_divergence_differing_peers{job="etcd"} > 0
         labels: {severity: critical}

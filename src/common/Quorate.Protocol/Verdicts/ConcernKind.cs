@@ -115,4 +115,7 @@ public enum ConcernKind
 
     /// <summary>A member works, but nothing reads its diagnostic log.</summary>
     LogStalled,
+
+    /// <summary>A member has skipped a log entry that it cannot read, so it may lack a write that other members have.</summary>
+    EntrySkipped,
 }

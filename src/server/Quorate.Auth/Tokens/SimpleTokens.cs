@@ -52,6 +52,24 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
     public string Assign(string user, string prefix, ulong index, ulong revision)
     {
         string token = string.Create(CultureInfo.InvariantCulture, $"{prefix}.{index}");
+        Add(user, token, unused: TimeSpan.Zero);
+        return token;
+    }
+
+    /// <summary>Lists valid tokens with the time since their last use, the most recently used first.</summary>
+    public (string User, string Token, TimeSpan Unused)[] List(int limit)
+    {
+        using Lock.Scope reading = _gate.EnterScope();
+        long now = time.GetTimestamp();
+        TimeSpan Unused(Entry entry) => _streams.ContainsKey(entry.Token) ? default : time.GetElapsedTime(entry.LastUse, now);
+        return [.. _tokens.Values.Where(entry => Unused(entry) <= ttl).OrderBy(Unused).Take(limit)
+            .Select(entry => (entry.User, entry.Token, Unused(entry)))];
+    }
+
+    /// <param name="unused">How much of the token's time to live has passed.</param>
+    public void Add(string user, string token, TimeSpan unused)
+    {
+        long lastUse = time.GetTimestamp() - (long)(unused.TotalSeconds * time.TimestampFrequency);
         using Lock.Scope changing = _gate.EnterScope();
         Sweep();
         Queue<Entry> own = CollectionsMarshal.GetValueRefOrAddDefault(_byUser, user, out _) ??= [];
@@ -62,9 +80,8 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
         }
 
         // All tokens of a user share one copy of the name.
-        own.Enqueue(_tokens[token] = new Entry(token, own.TryPeek(out Entry? other) ? other.User : user, time.GetTimestamp()));
+        own.Enqueue(_tokens[token] = new Entry(token, own.TryPeek(out Entry? other) ? other.User : user, lastUse));
         _count++;
-        return token;
     }
 
     public (string User, ulong Revision)? Resolve(string token, ulong currentRevision)

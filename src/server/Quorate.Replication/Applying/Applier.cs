@@ -46,6 +46,8 @@ internal sealed class Applier : Worker
     private readonly KeyIndexSaveSchedule _storedIndex;
     private readonly ConfigurationApplier _configuration;
     private readonly V2KeysGuard _v2;
+    private readonly SimpleTokenFile _tokens;
+    private readonly SkippedEntryRecord _skipped;
     private readonly Backend _backend;
     private readonly ClusterStore _cluster;
     private readonly LocalLineage _lineage;
@@ -75,6 +77,9 @@ internal sealed class Applier : Worker
         committer.Applier = this;
         _batches = new CommitBatchPolicy(local, stores.Backend, committer, Describe);
         _v2 = new V2KeysGuard(local, stores.Cluster);
+        _tokens = new SimpleTokenFile(local.Options, stores, local.Log);
+        _tokens.Load();
+        _skipped = new SkippedEntryRecord(local);
         _snapshots = new SnapshotManager(local, stores, start, _batches, _v2);
         _compaction = new CompactionSteps(local, stores, committer, _batches);
         _storedIndex = new KeyIndexSaveSchedule(local.Options, stores.Backend, stores.Keyspace, committer);
@@ -151,6 +156,7 @@ internal sealed class Applier : Worker
         Work();
         _backend.Commit();
         _completions.Release(_finished);
+        _tokens.Store();
         _storedIndex.StoreAtStop();
     }
 
@@ -262,6 +268,10 @@ internal sealed class Applier : Worker
             bytes += entry.Data.Length;
             cost += EntryCostEstimator.Of(entry.Data.Length);
             _state.AppliedTerm = entry.Term;
+            if (_checksAllInvariants)
+            {
+                ReplicatedState.CheckInvariants(entry.Index);
+            }
 
             // Check after every entry, because even small entries can fill the batch of uncommitted changes: a put with
             // ignore_value writes a large stored value again.
@@ -316,7 +326,7 @@ internal sealed class Applier : Worker
     {
         if (!EntryPayload.TryReadId(entry.Data.Span, out ulong id, out bool isV2))
         {
-            _log.Error("ignored an entry that is not a request", ("index", entry.Index));
+            _skipped.Add(entry.Index);
             return;
         }
 
@@ -346,7 +356,7 @@ internal sealed class Applier : Worker
         {
             if (!isV2)
             {
-                _log.Error("ignored a request that cannot be read", ("index", entry.Index));
+                _skipped.Add(entry.Index);
             }
             else
             {

@@ -15,6 +15,8 @@ internal sealed class MemberMarkerFiles(IFileSystem files, string dataDirectory)
 
     public MarkerFile Divergence => new(files, Directory, "diverged");
 
+    public MarkerFile SkippedEntry => new(files, Directory, "skipped-entry");
+
     /// <summary>
     /// Written when this member stops in favour of another cluster, and deleted when a later start is allowed. It holds three
     /// lines for each host of that cluster: its URL, its address, and a description of the cluster.

@@ -2,7 +2,9 @@ using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using Quorate.Protocol;
 using Quorate.Protocol.Wire;
+using Quorate.Raft;
 using Quorate.Replication.Membership;
+using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
 
@@ -61,6 +63,34 @@ public sealed class UnknownFieldsInEntriesTests
             types.AddRange([.. types[index].Fields.InDeclarationOrder().Where(field => field.FieldType == FieldType.Message)
                 .Select(field => field.MessageType).Except(types)]);
         }
+    }
+
+    [Theory]
+    [InlineData("ff")]
+    [InlineData("22017b")]
+    public void A_member_reports_a_skipped_entry_across_restarts_until_its_record_is_deleted(string entry)
+    {
+        var cluster = VirtualCluster.Started("a", "b", "c");
+        VirtualMember follower = cluster.Machines.First(machine => machine != cluster.Leader);
+        bool Reports() => ((IMember)follower.Running).Verdict.Concerns
+            .Any(concern => concern.Kind == ConcernKind.EntrySkipped && concern.MemberId == follower.Running.Id);
+
+        cluster.Carry(follower, new Message
+        {
+            Type = MessageType.Prop,
+            From = follower.Running.Id,
+            To = cluster.Leader.Running.Id,
+            Entries = [new Entry(0, 0, EntryType.Normal, Convert.FromHexString(entry))],
+        });
+        cluster.Put(follower, "k", "still served");
+        Assert.True(Reports());
+
+        follower.Stop();
+        follower.Start();
+        Assert.True(Reports());
+
+        follower.Running.Options.Record.SkippedEntry.Delete();
+        Assert.False(Reports());
     }
 
     private static void AssertKeyIs1AndValueIs2(byte[] put, int transactions)
