@@ -60,12 +60,11 @@ internal static class ListRows
 
     private static double CostOf(ServerUnderTest server, LeanConnection connection, bool keysOnly)
     {
-        // The time of a process counts in steps of 10 ms. That of a thread is exact once the thread sleeps.
-        Dictionary<string, TimeSpan> before = server.Threads().ToDictionary(thread => thread.Folder, thread => thread.Cpu);
+        // The time of a thread is exact once the thread sleeps.
+        TimeSpan before = server.CpuTime();
         long received = connection.Ask(new RangeRequest(Requests.List(0)) { KeysOnly = keysOnly });
         Thread.Sleep(5);
-        return received == 0 ? throw new IOException("a list has failed")
-            : server.Threads().Sum(thread => (thread.Cpu - before.GetValueOrDefault(thread.Folder)).TotalMilliseconds);
+        return received == 0 ? throw new IOException("a list has failed") : (server.CpuTime() - before).TotalMilliseconds;
     }
 
     private static long BytesRead(ServerUnderTest server) => long.Parse(File.ReadLines($"/proc/{server.ProcessIds.Single()}/io")

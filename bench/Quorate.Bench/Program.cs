@@ -13,6 +13,7 @@ const string Usage = """
     """;
 string[] defaults = ["put", "range", "serializable", "txn", "list1000", "list10000"];
 CultureInfo.CurrentCulture = CultureInfo.InvariantCulture;
+Tls.PinCurve();
 if (args is ["--round-trips", _, _, ..])
 {
     return await RoundTripRun.RunAsync(args[1], args[2], args[3..]);
@@ -20,7 +21,7 @@ if (args is ["--round-trips", _, _, ..])
 
 if (args is ["--tls", not "--attach", ..])
 {
-    Tls.Enable();
+    Tls.Current = new Tls();
     args = args[1..];
 }
 
@@ -31,7 +32,7 @@ args = chart is null ? args : args[2..];
 Row[] known =
 [
     .. GoRows.All, .. Rows.All, .. ProcessRows.All, .. FailoverRows.All, .. JoinRows.All, .. TenantRows.All, .. FleetRows.All,
-    .. ObservingRows.All, .. MaintenanceRows.All, .. ListRows.All, .. ApiServerRows.All,
+    .. ObservingRows.All, .. MaintenanceRows.All, .. ListRows.All, .. ApiServerRows.All, .. ScaleRows.All,
 ];
 if (args.Length < 2 || args[0] is "--tls" or "--profile" or "--chart" or "--round-trips")
 {
@@ -66,6 +67,7 @@ if (args[0] == "--large")
 string[] names = args.Length > 4 ? args[4].Split(',') : defaults;
 Dictionary<string, IEnumerable<Row>> families = new() { ["tenants"] = TenantRows.All, ["go"] = GoRows.All };
 families["fleet"] = FleetRows.Main;
+families["scale"] = ScaleRows.All;
 names = [.. names.SelectMany(name => families.GetValueOrDefault(name)?.Select(row => row.Name) ?? [name])];
 if (names.FirstOrDefault(name => name != "all" && known.All(row => row.Name != name)) is { } unknown)
 {
@@ -78,9 +80,9 @@ Row[] rows = [.. known.Where(row => names.Contains(row.Name) || (names.Contains(
 var duration = TimeSpan.FromSeconds(args.Length > 3 ? double.Parse(args[3]) : 5);
 if (args[0] == "--attach")
 {
-    if (rows.FirstOrDefault(row => row.Group == Group.Authenticated) is { } needsUsers)
+    if (rows.FirstOrDefault(row => row.Group == Group.Authenticated || ScaleRows.All.Contains(row)) is { } intrusive)
     {
-        Console.Error.WriteLine($"{needsUsers.Name} needs a cluster of its own");
+        Console.Error.WriteLine($"{intrusive.Name} needs a cluster of its own");
         return 2;
     }
 
@@ -103,7 +105,7 @@ try
     Measure(args[0], theirs);
     Measure(args[1], ours);
 }
-catch (Exception error) when (error is IOException or System.ComponentModel.Win32Exception)
+catch (Exception error) when (error is IOException or HttpRequestException or System.ComponentModel.Win32Exception)
 {
     Console.Error.WriteLine(error.Message);
     return 1;

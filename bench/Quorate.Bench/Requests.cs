@@ -9,6 +9,7 @@ public static class Requests
     public const string Put = "/etcdserverpb.KV/Put";
     public const string Range = "/etcdserverpb.KV/Range";
     public const string RangeStream = "/etcdserverpb.KV/RangeStream";
+    public const string Delete = "/etcdserverpb.KV/DeleteRange";
     public const string Txn = "/etcdserverpb.KV/Txn";
     public const string Compact = "/etcdserverpb.KV/Compact";
     public const string Watch = "/etcdserverpb.Watch/Watch";

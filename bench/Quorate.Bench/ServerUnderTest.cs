@@ -177,15 +177,7 @@ public sealed partial class ServerUnderTest : IDisposable
         Ask(Addresses[0], method, request) ?? throw new IOException($"{method} has failed");
 
     /// <summary>User and system time of all members so far.</summary>
-    public TimeSpan CpuTime()
-    {
-        foreach (Process process in _processes)
-        {
-            process.Refresh();
-        }
-
-        return TimeSpan.FromTicks(_processes.Sum(process => process.TotalProcessorTime.Ticks));
-    }
+    public TimeSpan CpuTime() => TimeSpan.FromTicks(ProcessIds.Sum(id => CpuClock.Of(id).Ticks));
 
     /// <summary>The same for the threads with a name.</summary>
     public TimeSpan CpuTimeOfThread(string name) =>
@@ -203,19 +195,22 @@ public sealed partial class ServerUnderTest : IDisposable
     /// <summary>The sum over all members of a field of /proc/PID/status, in MiB.</summary>
     public double SumMiB(string field) => _processes.Sum(process => MiBOf(process, field));
 
-    /// <summary>Runs the <c>etcdctl</c> in the program's folder. Throws an <see cref="IOException"/> if it fails.</summary>
     public string RunEtcdctl(params string[] arguments)
     {
-        string program = Path.Combine(Path.GetDirectoryName(_program)!, "etcdctl");
         string[] files = Tls.Current is null ? [] : Tls.ClientFlags(DirectoryOf(0));
-        var start = new ProcessStartInfo(program, [$"--endpoints={Tls.Url(Addresses[0], 2379)}", .. files, .. arguments])
-        {
-            RedirectStandardOutput = true,
-        };
+        return RunTool("etcdctl", [$"--endpoints={Tls.Url(Addresses[0], 2379)}", .. files, .. arguments]);
+    }
+
+    /// <summary>Runs a tool in the program's folder. Throws an <see cref="IOException"/> if it fails.</summary>
+    public string RunTool(string name, params string[] arguments)
+    {
+        string program = Path.Combine(Path.GetDirectoryName(_program)!, name);
+        var start = new ProcessStartInfo(program, arguments) { RedirectStandardOutput = true, RedirectStandardError = true };
         using Process command = Process.Start(start)!;
+        Task<string> log = command.StandardError.ReadToEndAsync();
         string output = command.StandardOutput.ReadToEnd();
         command.WaitForExit();
-        return command.ExitCode == 0 ? output : throw new IOException($"{program} has ended with {command.ExitCode}");
+        return command.ExitCode == 0 ? output : throw new IOException($"{program} ended with {command.ExitCode}: {log.Result}");
     }
 
     public void Dispose()

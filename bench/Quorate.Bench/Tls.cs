@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 
@@ -10,13 +11,13 @@ namespace Quorate.Bench;
 /// The certificates of a run with <c>--tls</c>. As under kubeadm, they have RSA keys of 2048 bits, and both ports demand one
 /// from each caller.
 /// </summary>
-public sealed class Tls
+public sealed partial class Tls
 {
     private readonly RSA _key = RSA.Create(2048);
     private readonly X509Certificate2 _authority;
     private readonly SslStreamCertificateContext _client;
 
-    private Tls()
+    public Tls()
     {
         using RSA key = RSA.Create(2048);
         var request = new CertificateRequest("CN=authority", key, HashAlgorithmName.SHA256, RSASignaturePadding.Pkcs1);
@@ -26,7 +27,7 @@ public sealed class Tls
     }
 
     /// <summary>Null in a run without TLS.</summary>
-    public static Tls? Current { get; private set; }
+    public static Tls? Current { get; set; }
 
     public X509ChainPolicy Trust => new()
     {
@@ -35,7 +36,14 @@ public sealed class Tls
         RevocationMode = X509RevocationMode.NoCheck,
     };
 
-    public static void Enable() => Current = new Tls();
+    /// <summary>Limits OpenSSL to X25519, in this process and in those it starts. Must precede all cryptography.</summary>
+    public static void PinCurve()
+    {
+        // .NET has no option for the curve, and native libraries do not see its copy of the environment.
+        string settings = Path.Combine(AppContext.BaseDirectory, "openssl.cnf");
+        Environment.SetEnvironmentVariable("OPENSSL_CONF", settings);
+        _ = setenv("OPENSSL_CONF", settings, overwrite: 1);
+    }
 
     public static string Url(string address, int port) => $"{(Current is null ? "http" : "https")}://{address}:{port}";
 
@@ -59,18 +67,20 @@ public sealed class Tls
     /// <summary>Returns the flags with which <c>etcdctl</c> uses the files of a member.</summary>
     public static string[] ClientFlags(string stem) => [$"--cacert={stem}.ca", $"--cert={stem}.crt", $"--key={stem}.key"];
 
+    public SslClientAuthenticationOptions Client(string host) =>
+        new() { TargetHost = host, ClientCertificateContext = _client, CertificateChainPolicy = Trust };
+
     public Stream Secure(NetworkStream connection, string host)
     {
+        SslClientAuthenticationOptions options = Client(host);
+        options.ApplicationProtocols = [SslApplicationProtocol.Http2];
         var stream = new SslStream(connection);
-        stream.AuthenticateAsClient(new SslClientAuthenticationOptions
-        {
-            TargetHost = host,
-            ApplicationProtocols = [SslApplicationProtocol.Http2],
-            ClientCertificateContext = _client,
-            CertificateChainPolicy = Trust,
-        });
+        stream.AuthenticateAsClient(options);
         return stream;
     }
+
+    [LibraryImport("libc", StringMarshalling = StringMarshalling.Utf8)]
+    private static partial int setenv(string name, string value, int overwrite);
 
     private X509Certificate2 Issue(string address)
     {

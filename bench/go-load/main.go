@@ -8,6 +8,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"flag"
 	"fmt"
 	"log"
@@ -79,6 +80,9 @@ func main() {
 	}
 }
 
+// With a choice, each server would take another curve, and their handshakes could not be compared.
+var curves = []tls.CurveID{tls.X25519}
+
 func configOf(url string) clientv3.Config {
 	config := clientv3.Config{Endpoints: []string{url}, DialTimeout: timeout}
 	config.Username, config.Password, _ = strings.Cut(*user, ":")
@@ -88,6 +92,7 @@ func configOf(url string) clientv3.Config {
 		if config.TLS, err = files.ClientConfig(); err != nil {
 			log.Fatal(err)
 		}
+		config.TLS.CurvePreferences = curves
 	}
 	return config
 }

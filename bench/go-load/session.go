@@ -88,6 +88,7 @@ func (s *session) dial() {
 			log.Fatal(err)
 		}
 		sharedTLS = &tls.Config{RootCAs: configOf("").TLS.RootCAs, Certificates: []tls.Certificate{pair}}
+		sharedTLS.CurvePreferences = curves
 	})
 	var err error
 	s.connection, err = grpc.NewClient(strings.TrimPrefix(s.urls[s.member], "https://"), grpc.WithNoProxy(),
