@@ -2,56 +2,90 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using Google.Protobuf;
 using Grpc.Core;
-using Grpc.Net.Client;
 using Quorate.Protocol;
 
 namespace Quorate.Soak;
 
 /// <summary>
 /// Puts, reads, transactions, deletes, leases and watches at a steady rate, a compaction every 10 s and a defragmentation every
-/// minute.
+/// minute. The calls are spread over the members.
 /// </summary>
-internal sealed class MixedLoad(string address, int rate) : IAsyncDisposable
+internal sealed class MixedLoad(Server[] servers, int rate, bool churns) : IAsyncDisposable
 {
     private const int Workers = 8;
-    private const int Keys = 20_000;
+    private const int RequestsPerVisitor = 30;
     private const int MaxValue = 2048;
 
-    private readonly GrpcChannel _channel = GrpcChannel.ForAddress(address,
-        new GrpcChannelOptions { MaxReceiveMessageSize = null });
+    /// <summary>The live heap is judged strictly, so the number of keys must settle early even at a low rate.</summary>
+    private readonly int _keys = churns ? 2000 : 20_000;
+    private readonly Connection[] _members = [.. servers.Select(server => new Connection(server.Address))];
     private readonly CancellationTokenSource _ending = new();
     private readonly ConcurrentQueue<double> _latencies = new();
     private readonly ConcurrentDictionary<string, int> _errors = new();
     private readonly List<Task> _tasks = [];
+    private Churn? _churn;
     private int _told;
 
     public IReadOnlyDictionary<string, int> Errors => _errors;
 
+    public int Visits => _churn?.Visits ?? 0;
+
+    private Connection AnyMember => _members[Random.Shared.Next(_members.Length)];
+
     public async Task StartAsync()
     {
-        var keys = new KV.KVClient(_channel);
-        await keys.RangeAsync(new RangeRequest { Key = Key(0) },
-            new CallOptions(deadline: DateTime.UtcNow.AddMinutes(1)).WithWaitForReady());
+        foreach (Connection member in _members)
+        {
+            await member.Keys.RangeAsync(new RangeRequest { Key = Key(0) },
+                new CallOptions(deadline: DateTime.UtcNow.AddMinutes(1)).WithWaitForReady());
+        }
+
+        if (churns)
+        {
+            _churn = new Churn(_members);
+            await _churn.EnableAuthenticationAsync();
+            _tasks.Add(EveryAsync(TimeSpan.FromSeconds((double)RequestsPerVisitor / rate), _churn.VisitAsync));
+
+            // A token may not survive a stall.
+            _tasks.AddRange(_members.Select(member => EveryAsync(TimeSpan.FromSeconds(10), () => member.LogInAsync(Churn.Root))));
+        }
+
         for (int worker = 0; worker < Workers; worker++)
         {
             int seed = worker;
-            _tasks.Add(Task.Run(() => WorkAsync(keys, new Random(seed))));
+            _tasks.Add(Task.Run(() => WorkAsync(_members[seed % _members.Length], new Random(seed))));
         }
 
-        _tasks.Add(Task.Run(WatchAsync));
+        _tasks.Add(EveryAsync(TimeSpan.FromSeconds(1), WatchAsync));
         _tasks.Add(EveryAsync(TimeSpan.FromSeconds(10), async () =>
         {
-            long revision = (await keys.RangeAsync(new RangeRequest { Key = Key(0) })).Header.Revision;
-            await keys.CompactAsync(new CompactionRequest { Revision = revision });
+            long revision = (await AnyMember.Keys.RangeAsync(new RangeRequest { Key = Key(0) })).Header.Revision;
+            await AnyMember.Keys.CompactAsync(new CompactionRequest { Revision = revision });
         }));
         _tasks.Add(EveryAsync(TimeSpan.FromMinutes(1), async () =>
-            await new Maintenance.MaintenanceClient(_channel).DefragmentAsync(new DefragmentRequest())));
+            await AnyMember.Maintenance.DefragmentAsync(new DefragmentRequest())));
     }
 
-    public async Task<Sample> MeasureAsync(TimeSpan elapsed, double residentMiB)
+    /// <summary>Returns null, and counts an error, if a member does not answer.</summary>
+    public async Task<Sample?> TryMeasureAsync(TimeSpan elapsed)
     {
-        const double MiB = 1024 * 1024;
-        StatusResponse status = await new Maintenance.MaintenanceClient(_channel).StatusAsync(new StatusRequest());
+        Sample? sample = null;
+        await RecordAsync(async () => sample = await MeasureAsync(elapsed));
+        return sample;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _ending.CancelAsync();
+        await Task.WhenAll(_tasks);
+        Array.ForEach(_members, member => member.Dispose());
+        _ending.Dispose();
+    }
+
+    private async Task<Sample> MeasureAsync(TimeSpan elapsed)
+    {
+        Dictionary<string, double>[] memory = await Task.WhenAll(servers.Select(server => server.MeasureAsync(withHeap: churns)));
+        StatusResponse status = await _members[0].Maintenance.StatusAsync(new StatusRequest());
         var latencies = new List<double>();
         while (_latencies.TryDequeue(out double latency))
         {
@@ -61,26 +95,17 @@ internal sealed class MixedLoad(string address, int rate) : IAsyncDisposable
         latencies.Sort();
         int errors = _errors.Values.Sum(), before = _told;
         _told = errors;
-        return new Sample(elapsed.TotalMinutes, residentMiB, status.DbSize / MiB, status.DbSizeInUse / MiB, latencies.Count,
-            latencies.Count == 0 ? 0 : latencies[latencies.Count * 99 / 100], errors - before);
+        return new Sample(elapsed.TotalMinutes, memory, status.DbSize / Sample.MiB, status.DbSizeInUse / Sample.MiB,
+            latencies.Count, latencies.Count == 0 ? 0 : latencies[latencies.Count * 99 / 100], errors - before, status.RaftTerm);
     }
 
-    public async ValueTask DisposeAsync()
+    private async Task WorkAsync(Connection member, Random random)
     {
-        await _ending.CancelAsync();
-        await Task.WhenAll(_tasks);
-        _channel.Dispose();
-        _ending.Dispose();
-    }
-
-    private async Task WorkAsync(KV.KVClient keys, Random random)
-    {
-        var leases = new Lease.LeaseClient(_channel);
         using var pace = new PeriodicTimer(TimeSpan.FromSeconds((double)Workers / rate));
         while (!_ending.IsCancellationRequested)
         {
             long start = Stopwatch.GetTimestamp();
-            await RecordAsync(() => CallAsync(keys, leases, random));
+            await RecordAsync(() => CallAsync(member.Keys, member.Leases, random));
             _latencies.Enqueue(Stopwatch.GetElapsedTime(start).TotalMilliseconds);
             try
             {
@@ -93,9 +118,9 @@ internal sealed class MixedLoad(string address, int rate) : IAsyncDisposable
         }
     }
 
-    private static async Task CallAsync(KV.KVClient keys, Lease.LeaseClient leases, Random random)
+    private async Task CallAsync(KV.KVClient keys, Lease.LeaseClient leases, Random random)
     {
-        ByteString key = Key(random.Next(Keys));
+        ByteString key = Key(random.Next(_keys));
         var put = new PutRequest { Key = key, Value = ByteString.CopyFrom(new byte[random.Next(MaxValue)]) };
         switch (random.Next(20))
         {
@@ -103,7 +128,7 @@ internal sealed class MixedLoad(string address, int rate) : IAsyncDisposable
                 await keys.PutAsync(put);
                 break;
             case < 14:
-                await keys.RangeAsync(new RangeRequest { Key = key, RangeEnd = Key(Keys), Limit = random.Next(1, 200) });
+                await keys.RangeAsync(new RangeRequest { Key = key, RangeEnd = Key(_keys), Limit = random.Next(1, 200) });
                 break;
             case < 16:
                 var txn = new TxnRequest();
@@ -123,23 +148,16 @@ internal sealed class MixedLoad(string address, int rate) : IAsyncDisposable
         }
     }
 
-    /// <summary>Ends a stream of watches after some events, and opens the next.</summary>
+    /// <summary>Watches all keys for some events, or until a compaction overtakes the watch.</summary>
     private async Task WatchAsync()
     {
         const int Events = 5000;
-        while (!_ending.IsCancellationRequested)
+        using var stream = AnyMember.Watches.Watch(cancellationToken: _ending.Token);
+        var create = new WatchCreateRequest { Key = Key(0), RangeEnd = Key(_keys), PrevKv = true };
+        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create });
+        for (int seen = 0; seen < Events && await stream.ResponseStream.MoveNext() && !stream.ResponseStream.Current.Canceled;)
         {
-            await RecordAsync(async () =>
-            {
-                using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream =
-                    new Watch.WatchClient(_channel).Watch(cancellationToken: _ending.Token);
-                var create = new WatchCreateRequest { Key = Key(0), RangeEnd = Key(Keys), PrevKv = true };
-                await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create });
-                for (int seen = 0; seen < Events && await stream.ResponseStream.MoveNext(_ending.Token);)
-                {
-                    seen += stream.ResponseStream.Current.Events.Count;
-                }
-            });
+            seen += stream.ResponseStream.Current.Events.Count;
         }
     }
 
@@ -165,11 +183,12 @@ internal sealed class MixedLoad(string address, int rate) : IAsyncDisposable
         {
             await call();
         }
-        catch (Exception error) when (error is RpcException or OperationCanceledException)
+        catch (Exception error) when (error is RpcException or OperationCanceledException or IOException or HttpRequestException
+            or InvalidOperationException)
         {
             if (!_ending.IsCancellationRequested)
             {
-                string text = error is RpcException rpc ? $"{(int)rpc.StatusCode} {rpc.Status.Detail}" : error.Message;
+                string text = error is RpcException rpc ? $"{rpc.StatusCode} {rpc.Status.Detail}" : error.Message;
                 _errors.AddOrUpdate(text, 1, (_, count) => count + 1);
             }
         }

@@ -3,7 +3,7 @@ using System.Text;
 
 namespace Quorate.Soak;
 
-/// <summary>Draws memory and the sizes of the database over time.</summary>
+/// <summary>Draws the memory of the largest member and the sizes of the database over time.</summary>
 internal static class Plot
 {
     private const int Width = 800;
@@ -14,9 +14,10 @@ internal static class Plot
 
     private static readonly (string Name, string Color, Func<Sample, double> Value)[] s_lines =
     [
-        ("resident memory", "#c0392b", sample => sample.ResidentMiB),
+        (Sample.Resident, "#c0392b", sample => sample.Largest(Sample.Resident)),
         ("database file", "#2c3e50", sample => sample.DatabaseMiB),
         ("of it in use", "#7f8c8d", sample => sample.InUseMiB),
+        (Sample.LiveHeap, "#2980b9", sample => sample.Largest(Sample.LiveHeap)),
     ];
 
     public static void Write(string path, IReadOnlyList<Sample> samples)
@@ -36,7 +37,7 @@ internal static class Plot
                 + $"<text x=\"{X(minute, end):0.0}\" y=\"{Height - Bottom + 18}\" text-anchor=\"middle\">{minute:0.#}</text>\n");
         }
 
-        for (int index = 0; index < s_lines.Length; index++)
+        for (int index = 0; index < s_lines.Length && samples.Max(s_lines[index].Value) > 0; index++)
         {
             (string name, string color, Func<Sample, double> value) = s_lines[index];
             string points = string.Join(' ', samples.Select(sample =>
