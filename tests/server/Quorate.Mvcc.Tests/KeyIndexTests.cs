@@ -227,7 +227,7 @@ public sealed class KeyIndexTests
         var index = new KeyIndex([], []);
         long revision = 1;
         keys.ForEach(key => Put(index, key, ++revision));
-        index = isPacked ? Reloaded(compacted: 0, runLength: 50, maxBytes: 1 << 30) : index;
+        index = isPacked ? Reloaded(compacted: 0, runLength: 2000, maxBytes: 1 << 30) : index;
         (isUpdated ? keys : []).ForEach(key => Put(index, key, ++revision));
         keys[..^1].ForEach(key => Delete(index, key, ++revision));
         Put(index, keys[2500], ++revision);

@@ -132,9 +132,9 @@ internal sealed class KeyIndex
             if (!history.IsInTree)
             {
                 _tree.Insert(history);
-                if (history.IsCountedInRun)
+                if (history.IsCountedInRun && _packed.TryFind(history.Key, out PackedKeyRun? run, out int index))
                 {
-                    _packed[_packed.RunOf(history.Key)].CountDeletion(revision.Main);
+                    run!.NoteDeletion(index, revision.Main);
                 }
             }
 

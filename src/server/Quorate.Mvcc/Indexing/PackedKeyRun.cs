@@ -31,10 +31,7 @@ internal sealed class PackedKeyRun
     private readonly ushort[]? _earlierEnds;
     private ulong[]? _tombstones;
     private KeyHistory?[]? _histories;
-
-    /// <summary>The number of keys that were deleted, here or in their histories, even if they were put again since.</summary>
-    private int _deletions;
-    private long _lastDeletion;
+    private DeletedKeySet? _deleted;
 
     /// <param name="revisions">
     /// The last put, create revision and version of each key. <paramref name="lowest"/> is subtracted from the main revisions and
@@ -113,7 +110,7 @@ internal sealed class PackedKeyRun
     public long CompactableAt { get; private set; } = long.MaxValue;
 
     /// <summary>The memory of the run in bytes, without its histories. It includes room for deleting all its keys.</summary>
-    public long Size => BaseSize + First.Length + Keys.MemorySize + (Count * (sizeof(uint) + DeletionSize))
+    public long Size => BaseSize + First.Length + Keys.MemorySize + (Count * (sizeof(uint) + DeletionSize)) + (Count / 8)
         + (sizeof(ushort) * ((_subs?.Length ?? 0) + (_earlierEnds?.Length ?? 0)))
         + (sizeof(ulong) * ((_versions?.Length ?? 0) + _earlier.Length + (_histories?.Length ?? 0)));
 
@@ -179,32 +176,18 @@ internal sealed class PackedKeyRun
         return count;
     }
 
-    /// <summary>
-    /// Returns the first index from <paramref name="index"/> on whose key is not known to have been deleted by a revision, or
-    /// <paramref name="end"/>. A skipped key that exists again is in the <see cref="KeyHistoryTree"/>.
-    /// </summary>
-    public int SkipDeleted(int index, int end, long deletedBy)
+    /// <inheritdoc cref="DeletedKeySet.Skip"/>
+    public int SkipDeleted(int from, int end, long deletedBy) => Volatile.Read(ref _deleted)?.Skip(from, end, deletedBy) ?? from;
+
+    /// <summary>Lets reads from a revision on skip a key. Only the writer may call it.</summary>
+    public void NoteDeletion(int index, long revision)
     {
-        // The writer stores the revision before the number, and changes neither once all keys are counted.
-        if (Volatile.Read(ref _deletions) == Count && _lastDeletion <= deletedBy)
+        if (_deleted is null)
         {
-            return end;
+            Volatile.Write(ref _deleted, new DeletedKeySet(Count));
         }
 
-        ulong[]? all = Volatile.Read(ref _tombstones);
-        while (index < end && all?[index] is > 0 and ulong bits && PackedRevision.Decode(bits).Main <= deletedBy)
-        {
-            index++;
-        }
-
-        return index;
-    }
-
-    /// <summary>Counts the first deletion of one of the keys since it was packed. Only the writer may call it.</summary>
-    public void CountDeletion(long revision)
-    {
-        _lastDeletion = Math.Max(_lastDeletion, revision);
-        Volatile.Write(ref _deletions, _deletions + 1);
+        _deleted!.Add(index, revision);
     }
 
     /// <summary>Deletes a key that has neither a tombstone nor a history. Only the writer may call it.</summary>
@@ -216,7 +199,7 @@ internal sealed class PackedKeyRun
         }
 
         DeletedCount++;
-        CountDeletion(tombstone.Main);
+        NoteDeletion(index, tombstone.Main);
         CompactableAt = Math.Min(CompactableAt, tombstone.Main);
         Volatile.Write(ref _tombstones![index], PackedRevision.Encode(tombstone));
     }

@@ -177,7 +177,7 @@ internal sealed class PackedRunBuilder(int length)
             if (history is { IsInTree: true, IsCountedInRun: true })
             {
                 // Every view with this run finds the key in its tree, so the revision of the deletion does not matter.
-                run.CountDeletion(revision: 0);
+                run.NoteDeletion(index, revision: 0);
             }
         }
 
