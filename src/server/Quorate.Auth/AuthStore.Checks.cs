@@ -202,9 +202,11 @@ public sealed partial class AuthStore
             return;
         }
 
+        // The caller is judged only once there is a key, so that anybody passes for a lease without keys.
+        UserPermissions? permissions = null;
         foreach (byte[] key in keys)
         {
-            Check(caller, ByteString.CopyFrom(key), ByteString.Empty, writes);
+            Check(permissions ??= PermissionsOf(caller), new KeyRange(key, []), writes);
         }
     }
 
@@ -284,10 +286,27 @@ public sealed partial class AuthStore
 
     private void Check(AuthInfo? caller, ByteString key, ByteString rangeEnd, bool writes)
     {
+        if (PermissionsOf(caller) is { } permissions)
+        {
+            Check(permissions, new KeyRange(key.ToByteArray(), rangeEnd.ToByteArray()), writes);
+        }
+    }
+
+    private void Check(UserPermissions? permissions, KeyRange range, bool writes)
+    {
+        if ((writes ? permissions?.MayWrite(range, OrdersByEnd()) : permissions?.MayRead(range, OrdersByEnd())) == false)
+        {
+            throw EtcdErrors.PermissionDenied;
+        }
+    }
+
+    /// <summary>Returns null if the caller may access all keys. Throws if it is unknown, or its token is outdated.</summary>
+    private UserPermissions? PermissionsOf(AuthInfo? caller)
+    {
         AuthView view = View;
         if (!view.IsEnabled)
         {
-            return;
+            return null;
         }
 
         if (caller is null || caller.Revision == 0)
@@ -300,21 +319,11 @@ public sealed partial class AuthStore
             view = view.Upholds(caller) ? caller.Basis! : throw EtcdErrors.AuthOldRevision;
         }
 
-        if (!view.Users.ContainsKey(caller.Username))
+        if (!view.Users.TryGetValue(caller.Username, out Protocol.Authentication.User? user))
         {
             throw EtcdErrors.PermissionDenied;
         }
 
-        if (view.HasRootRole(caller.Username))
-        {
-            return;
-        }
-
-        var range = new KeyRange(key.ToByteArray(), rangeEnd.ToByteArray());
-        UserPermissions permissions = view.PermissionsOf(caller.Username);
-        if (!(writes ? permissions.MayWrite(range, OrdersByEnd()) : permissions.MayRead(range, OrdersByEnd())))
-        {
-            throw EtcdErrors.PermissionDenied;
-        }
+        return user.Roles.Contains(AuthView.Root) ? null : view.PermissionsOf(caller.Username);
     }
 }
