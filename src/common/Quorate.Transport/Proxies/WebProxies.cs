@@ -24,8 +24,6 @@ internal sealed class WebProxies(string proxy, string direct, Action<string, str
     /// <summary>Whether the connection to the proxy itself has TLS.</summary>
     public bool UsesTls => _proxy?.Scheme == Uri.UriSchemeHttps;
 
-    public static bool IsConfigured => Variable("HTTPS_PROXY").Length > 0;
-
     public static WebProxies FromEnvironment(Action<string, string>? used = null) =>
         new(Variable("HTTPS_PROXY"), Variable("NO_PROXY"), used);
 

@@ -30,7 +30,7 @@ public sealed class SystemCaLoadSkipperTests : IAsyncLifetime
         [
             $"--data-dir={_directory}/data", $"--listen-client-urls={Url}", $"--advertise-client-urls={Url}", "--auto-tls",
             $"--listen-peer-urls={peer}", $"--initial-advertise-peer-urls={peer}", $"--initial-cluster=default={peer}",
-            "--peer-auto-tls",
+            "--peer-auto-tls", "--console=false",
         ], environment: new Dictionary<string, string> { [Variable] = LargeFile });
         await _member.PrintedAsync("ready to serve client requests");
     }

@@ -9,7 +9,6 @@ using Quorate.Server.Replication;
 using Quorate.Server.Security;
 using Quorate.Storage.Files;
 using Quorate.Transport.Issuing;
-using Quorate.Transport.Proxies;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Hosting.Network;
@@ -80,8 +79,12 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
             && (!flags.PeerAutoTls.Value || Has(flags.PeerCertFile) || flags.PeerClientCertAuth.Value);
         bool forClients = !Has(flags.TrustedCaFile)
             && (flags.ClientCertAuth.Value || (options.Join.IsUsed && !Has(options.Join.CaCert)));
-        return (!flags.Secret.IsUsed && (forPeers || forClients)) || options.Discovery.Endpoints.Value.Count > 0
-            || options.Tracing.Enable.Value || (options.Join.IsUsed && WebProxies.IsConfigured);
+
+        // The console calls the other members for a browser that has shown no certificate.
+        bool forConsole = flags.Console.Value != "false" && (!Has(flags.TrustedCaFile)
+            || options.ClientListenUrls.Concat(options.Member.ListenClientHttpUrls.Value).Any(url => !url.IsTls));
+        return (!flags.Secret.IsUsed && (forPeers || forClients || forConsole)) || options.Discovery.Endpoints.Value.Count > 0
+            || options.Tracing.Enable.Value;
     }
 
     private static ReloadingFile<ClusterSecret>? OpenSecret(ClusterSecretFlags flags, EtcdLog log)
