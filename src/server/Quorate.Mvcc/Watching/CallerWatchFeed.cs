@@ -78,27 +78,11 @@ internal sealed class CallerWatchFeed
     /// </summary>
     public bool IsInTurn { get; set; }
 
-    public int PendingEventCount
-    {
-        get
-        {
-            lock (Lock)
-            {
-                return _streams.Sum(stream => stream.Queue.EventCount);
-            }
-        }
-    }
+    /// <summary>The events in the queues of all streams. It changes under the lock, and metrics read it without.</summary>
+    public int PendingEventCount { get; set; }
 
-    public int SlowWatcherCount
-    {
-        get
-        {
-            lock (Lock)
-            {
-                return _watchers - _synced;
-            }
-        }
-    }
+    /// <summary>For metrics. It takes no lock, so it can be off while watchers come and go.</summary>
+    public int SlowWatcherCount => Math.Max(0, _watchers - _synced);
 
     public WatchStream Open()
     {

@@ -54,8 +54,6 @@ internal sealed class WatchStreamSendQueue
     /// <summary>The number of waiting responses without events, such as confirmations and progress responses.</summary>
     public int AnswerCount { get; private set; }
 
-    public int EventCount => _outputs.Sum(entry => entry.Output.Events.Count);
-
     /// <summary>
     /// Whether the client has taken all responses, so that it is worth reading the history for it. It is false if the queue is
     /// closed, and after an eviction until the next <see cref="Take"/>.
@@ -134,6 +132,7 @@ internal sealed class WatchStreamSendQueue
             return null;
         }
 
+        _feed.PendingEventCount -= next.Output.Events.Count;
         AnswerCount -= next.Watcher is null ? 1 : 0;
         (_sending, _bytes) = (next, _bytes - next.Bytes);
         _memory.ShrinkTo(_ownBytes -= next.OwnBytes);
@@ -212,6 +211,7 @@ internal sealed class WatchStreamSendQueue
     {
         (_bytes, _ownBytes) = (_bytes + entry.Bytes, _ownBytes + entry.OwnBytes);
         _outputs.Enqueue(entry);
+        _feed.PendingEventCount += entry.Output.Events.Count;
         Wake();
     }
 
@@ -226,6 +226,7 @@ internal sealed class WatchStreamSendQueue
         (_bytes, _ownBytes, _lastEvents) = (0, 0, null);
         foreach (Entry entry in _outputs)
         {
+            _feed.PendingEventCount -= entry.Output.Events.Count;
             entry.Leave(this);
         }
 

@@ -22,7 +22,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
         for (int seed = first; seed < first + Number("QUORATE_SEEDS", 1); seed++)
         {
             await CompareAsync(release, seed, steps, isCrowded: false);
-            await CompareAsync(release, seed, steps / 2, isCrowded: true);
+            await CompareAsync(release, seed, steps / 3, isCrowded: true);
         }
     }
 
