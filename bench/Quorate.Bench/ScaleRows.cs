@@ -103,9 +103,19 @@ internal static class ScaleRows
             MicrosecondsOf(server, () => http.GetByteArrayAsync($"{Tls.Url(address, 2379)}/metrics").GetAwaiter().GetResult())));
     }
 
-    /// <summary>Takes the mean of one long time, because a median of short ones would leave out periodic work.</summary>
-    private static Figure[] Idle(ServerUnderTest server) =>
-        WithClients(server, 3000, "CPU ms/s", () => MicrosecondsOf(server, () => Thread.Sleep(15_000)) / 15_000);
+    /// <summary>
+    /// Quorate collects its garbage once, soon after the clients have come, and Go's runtime every two minutes. The second figure
+    /// is therefore the lasting cost.
+    /// </summary>
+    private static Figure[] Idle(ServerUnderTest server)
+    {
+        double CostOver(int milliseconds) => MicrosecondsOf(server, () => Thread.Sleep(milliseconds)) / milliseconds;
+
+        List<LeanConnection> open = [.. Enumerable.Range(0, 3000).Select(number => Watch(server, number))];
+        Figure[] costs = [new("first 30 s, CPU ms/s", CostOver(30_000)), new("next 120 s, CPU ms/s", CostOver(120_000))];
+        open.ForEach(connection => connection.Dispose());
+        return costs;
+    }
 
     /// <summary>A server that does not reach the large size in time gets no figure for it.</summary>
     private static Figure[] AddUsers(ServerUnderTest server)
