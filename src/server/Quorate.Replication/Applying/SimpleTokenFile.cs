@@ -18,7 +18,7 @@ internal sealed class SimpleTokenFile(MemberOptions options, ReplicatedState sto
     private const int MaxTokens = 20_000;
     private const int MaxBytes = 4 << 20;
 
-    private readonly string _path = $"{options.Record.Directory}/tokens";
+    private readonly string _path = options.Record.Tokens.Path;
 
     private string State => $"{stores.Cluster.View.ClusterId:x} {stores.Backend.ConsistentIndex:x} {stores.Auth.Revision:x}";
 
@@ -29,6 +29,7 @@ internal sealed class SimpleTokenFile(MemberOptions options, ReplicatedState sto
     {
         if (stores.Auth.SimpleTokens?.List(MaxTokens) is not [_, ..] tokens)
         {
+            options.Record.Tokens.Delete();
             return;
         }
 
@@ -52,7 +53,7 @@ internal sealed class SimpleTokenFile(MemberOptions options, ReplicatedState sto
         file.Write(0, content.ToArray());
     });
 
-    /// <summary>Loads and deletes the file. Must be called before any entry is applied.</summary>
+    /// <summary>Must be called before any entry is applied. The file stays, in case this start is abandoned.</summary>
     public void Load() => log.TryStore("failed to load the simple tokens; clients will log in again", () =>
     {
         if (!options.Files.FileExists(_path))
@@ -61,7 +62,7 @@ internal sealed class SimpleTokenFile(MemberOptions options, ReplicatedState sto
         }
 
         using var input = new CodedInputStream(ReadIfIntact());
-        options.Files.Delete(_path);
+        var tokens = new Stack<(string User, string Token, TimeSpan Unused)>();
         for (bool isCurrent = !input.IsAtEnd && input.ReadString() == State; isCurrent && !input.IsAtEnd;)
         {
             string user = ForeignText.Decode(input.ReadBytes().Span), token = ForeignText.Decode(input.ReadBytes().Span);
@@ -69,8 +70,14 @@ internal sealed class SimpleTokenFile(MemberOptions options, ReplicatedState sto
             // A last use in the future shows that the clock was set back, so the token's age is unknown.
             if (Now - input.ReadInt64() is >= 0 and long unused)
             {
-                stores.Auth.SimpleTokens?.Add(user, token, TimeSpan.FromTicks(unused));
+                tokens.Push((user, token, TimeSpan.FromTicks(unused)));
             }
+        }
+
+        // Tokens are evicted in the order in which they were added, so the least recently used come first.
+        foreach ((string user, string token, TimeSpan unused) in tokens)
+        {
+            stores.Auth.SimpleTokens?.Add(user, token, unused);
         }
     });
 

@@ -15,6 +15,9 @@ internal sealed class MemberMarkerFiles(IFileSystem files, string dataDirectory)
 
     public MarkerFile Divergence => new(files, Directory, "diverged");
 
+    /// <summary>Unlike the others, it is binary. <c>SimpleTokenFile</c> reads and writes it.</summary>
+    public MarkerFile Tokens => new(files, Directory, "tokens");
+
     public MarkerFile SkippedEntry => new(files, Directory, "skipped-entry");
 
     /// <summary>

@@ -54,6 +54,17 @@ public sealed class SimpleTokenFileTests
         Assert.Null(UserAfterStart());
     }
 
+    [Fact]
+    public void A_token_survives_a_start_that_was_abandoned_without_a_quorum()
+    {
+        _stopped.IsConnected = false;
+        _stopped.Start();
+        _stopped.Crash(Simulation.Disks.CrashLoss.None);
+        _stopped.IsConnected = true;
+
+        Assert.Equal("root", UserAfterStart());
+    }
+
     private object Propose(InternalRaftRequest request)
     {
         request.Header = _cluster.Leader.Running.Auth.HeaderOfRoot();
