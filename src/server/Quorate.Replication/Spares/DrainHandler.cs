@@ -108,8 +108,7 @@ internal sealed class DrainHandler(MemberContext local, SeatChangeProposer chang
         switch (MemberNamed(name))
         {
             case { IsLearner: false } voter:
-                return await _surplus.TryAsync(view, voter).ConfigureAwait(false)
-                    ? (Outcome.Moving, "it needs no successor, because the voters exceed --voters") : DescribeProgress(view);
+                return await _surplus.TryAsync(view, voter).ConfigureAwait(false) ?? DescribeProgress(view, voter);
             case { } learner when local.PeerReports.ReportOf(learner.Id) is not { StaysLearner: true }:
                 await changes.RemoveAsync(view, learner, "it was drained", () => true).ConfigureAwait(false);
                 return (Outcome.Moving, "its learner is removed");
@@ -132,7 +131,7 @@ internal sealed class DrainHandler(MemberContext local, SeatChangeProposer chang
             ? (Outcome.Done, "") : (Outcome.Blocked, "not all voters confirm yet that it has no seat");
     }
 
-    private (Outcome, string) DescribeProgress(ClusterView view)
+    private (Outcome, string) DescribeProgress(ClusterView view, ClusterMember voter)
     {
         if (SeatHandover.FindOpen(view) is { } open)
         {
@@ -147,6 +146,11 @@ internal sealed class DrainHandler(MemberContext local, SeatChangeProposer chang
             return learner.HasPublished && finder.FindCutOff(learner) is { } cutOff
                 ? (Outcome.Blocked, $"{cutOff.Name} is not connected to the successor {learner.Name}")
                 : (Outcome.Moving, "a spare copies the data");
+        }
+
+        if (_surplus.FindRemedy(view, voter) is { } remedy)
+        {
+            return (Outcome.Blocked, remedy);
         }
 
         return (Outcome.Blocked, spares.Any(spare => spare.Obstacle.Length == 0)

@@ -2,6 +2,7 @@ using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
+using Outcome = Quorate.Protocol.Verdicts.DrainResponse.Types.Outcome;
 
 namespace Quorate.Replication.Spares;
 
@@ -11,29 +12,47 @@ internal sealed class SurplusVoterRemoval(MemberContext local, SeatChangePropose
     private long? _transferredAt;
     private int _isBusy;
 
-    /// <summary>Takes the next step on the leader. Returns false if the voter needs a successor.</summary>
-    public async Task<bool> TryAsync(ClusterView view, ClusterMember voter)
+    /// <summary>Takes the next step on the leader. Returns null if the voter needs a successor.</summary>
+    public async Task<(Outcome, string)?> TryAsync(ClusterView view, ClusterMember voter)
     {
-        if (SeatHandover.FindOpen(view) is not null || !HasSurplus(view, local.PeerReports.ReportOf))
+        if (SeatHandover.FindOpen(view) is not null || !HasSurplus(view, local.PeerReports.ReportOf)
+            || FindDead(view, voter) is not null)
         {
-            return false;
+            return null;
         }
 
         // Drains take turns, so that no host sends its clients away for a removal that another one has overtaken.
         if (Interlocked.Exchange(ref _isBusy, 1) != 0)
         {
-            return true;
+            return (Outcome.Blocked, "it waits for its turn to be removed");
         }
 
         try
         {
-            return await RemoveAsync(view, voter).ConfigureAwait(false);
+            return await RemoveAsync(view, voter).ConfigureAwait(false)
+                ? (Outcome.Moving, "it needs no successor, because the voters exceed --voters") : null;
         }
         finally
         {
             Volatile.Write(ref _isBusy, 0);
         }
     }
+
+    /// <summary>Says what keeps a cluster from shrinking although most voters ask for that; otherwise returns null.</summary>
+    public string? FindRemedy(ClusterView view, ClusterMember voter)
+    {
+        (bool isWanted, string? objector) = Poll(view, local.PeerReports.ReportOf);
+        return (isWanted, objector, FindDead(view, voter)) switch
+        {
+            (true, not null, _) => $"to shrink the cluster, lower --voters on {objector} too",
+            (true, _, { } dead) => $"to shrink the cluster, drain the dead voter {dead.Name} first",
+            _ => null,
+        };
+    }
+
+    /// <summary>Returns a dead voter that would stay while a running one goes.</summary>
+    private ClusterMember? FindDead(ClusterView view, ClusterMember leaving) =>
+        local.IsConnected(leaving.Id) ? Array.Find(view.Voters, each => !local.IsConnected(each.Id)) : null;
 
     private async Task<bool> RemoveAsync(ClusterView view, ClusterMember voter)
     {
@@ -70,13 +89,17 @@ internal sealed class SurplusVoterRemoval(MemberContext local, SeatChangePropose
     /// Whether a majority of the voters asks for fewer voters, and no spare or running voter that stays disagrees. One outdated
     /// flag therefore shrinks nothing, even while all other hosts are being drained.
     /// </summary>
-    private bool HasSurplus(ClusterView view, Func<ulong, ContactListResponse?> reportOf)
+    private bool HasSurplus(ClusterView view, Func<ulong, ContactListResponse?> reportOf) => Poll(view, reportOf) is (true, null);
+
+    private (bool IsWanted, string? Objector) Poll(ClusterView view, Func<ulong, ContactListResponse?> reportOf)
     {
         ClusterMember[] voters = view.Voters;
         bool WantsFewer(ClusterMember voter) =>
             (voter.Id == local.Id ? local.Options.WantedVoters : reportOf(voter.Id)?.WantedVoters) is > 0 and int wanted
             && wanted < voters.Length;
-        return voters.HasMajority(WantsFewer) && local.Spares.WithLearners.All(spare => spare.Voters < voters.Length)
-            && voters.All(voter => WantsFewer(voter) || !local.IsConnected(voter.Id) || local.Spares.IsDraining(voter.Name));
+        bool Objects(ClusterMember voter) =>
+            !WantsFewer(voter) && local.IsConnected(voter.Id) && !local.Spares.IsDraining(voter.Name);
+        return (voters.HasMajority(WantsFewer), Array.Find(voters, Objects)?.Name
+            ?? Array.Find(local.Spares.WithLearners, spare => spare.Voters >= voters.Length)?.Name);
     }
 }

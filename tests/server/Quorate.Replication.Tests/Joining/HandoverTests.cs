@@ -356,14 +356,14 @@ public sealed class HandoverTests
     [InlineData("33333", "de", "a b c")]
     [InlineData("33333", "abc", "[abc] d e")]
     [InlineData("33333", "a", "b c d e")]
-    [InlineData("33333", "d", "a b c d e", true)]
+    [InlineData("33333", "d", "a b c d e", true, "drain the dead voter e first")]
     [InlineData("33333", "de", "a b c", true)]
     [InlineData("33355", "de", "a b c")]
-    [InlineData("33533", "de", "a b c d e")]
+    [InlineData("33533", "de", "a b c d e", false, "lower --voters on c too")]
     [InlineData("33033", "de", "a b c d e")]
     [InlineData("35555", "abcde", "a b c d e")]
     public void A_drain_needs_no_successor_while_the_hosts_that_stay_agree_on_fewer_voters(string flags, string drained,
-        string expected, bool isLastDead = false)
+        string expected, bool isLastDead = false, string? remedy = null)
     {
         _joining.Join(_cluster.AddMachine("d"));
         _joining.Join(_cluster.AddMachine("e"));
@@ -387,6 +387,15 @@ public sealed class HandoverTests
         }
 
         Assert.Matches($"^{expected}$", Members);
+        if (remedy is not null)
+        {
+            // etcdctl may reach the leader at several URLs at once.
+            _cluster[0].LinkDelay = s_step;
+            var request = new DrainRequest { Name = "d" };
+            Task<DrainResponse>[] calls = [Leader.DrainAsync(request), Leader.DrainAsync(request)];
+            Assert.All(calls.Select(_cluster.Wait), response =>
+                Assert.Equal((Outcome.Blocked, $"to shrink the cluster, {remedy}"), (response.Outcome, response.Reason)));
+        }
     }
 
     [Fact]
