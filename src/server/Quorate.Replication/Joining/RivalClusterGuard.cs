@@ -97,6 +97,7 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
         Removed = view.LowestRemoved,
         ClientUrls = options.ClientUrls,
         JoinChecksum = options.JoinChecksum,
+        IsForcing = options.DefersForcing,
     };
 
     private async Task<HostState[]> CheckAsync(ulong id, HostState own, CancellationToken cancellation)
@@ -135,7 +136,7 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
     }
 
     private async Task<bool> IsVoterServingAsync(ulong id, HostState own, TimeSpan? timeout, CancellationToken cancellation) =>
-        await transport.AskAsync(
+        !own.IsForcing && await transport.AskAsync(
             [.. own.Members.Where(each => !each.IsLearner && each.Id != id).SelectMany(each => each.PeerUrls)], cancellation,
             timeout, told => told.IsOf(own.ClusterId, own.Lineage) && HostState.Of(told, []).Serves)
             .ConfigureAwait(false) is not null;

@@ -39,17 +39,19 @@ internal sealed class RivalHosts(JoinSettings settings, MemberOptions options, I
         Func<JoinEndpoint, Task<HostState>> ask, CancellationToken cancellation)
     {
         // A refused --force-new-cluster records this member's own cluster, which is no rival once the flag is removed.
+        string[] ownNames = own.IsForcing ? [] : [$"{own}", $"{own with { Lineage = null }}"];
+        IReadOnlyList<string>?[]? freed = null;
         foreach ((string url, string address, string cluster) in
-            Stored.Where(host => settings.Urls.Contains(host.Url) && host.Cluster != $"{own}"))
+            Stored.Where(host => settings.Urls.Contains(host.Url) && !ownNames.Contains(host.Cluster)))
         {
             bool isPeer = address.StartsWith(PeerPrefix, StringComparison.Ordinal);
             EndpointResult<HostState>? host = isPeer ? null : await LocateAsync(url, address, seen, ask).ConfigureAwait(false);
             JoinEndpoint endpoint = host?.Endpoint ?? new JoinEndpoint(url, address);
             bool isGone = isPeer
-                ? (await Task.WhenAll(seen.Select(each => IsGoneAsync(each.Endpoint, each.Answer, address[PeerPrefix.Length..])))
-                    .ConfigureAwait(false)).Contains(true)
+                ? (freed ??= await Task.WhenAll(seen.Select(each => FindFreedAsync(each.Endpoint, each.Answer)))
+                    .ConfigureAwait(false)).Any(urls => urls?.Contains(address[PeerPrefix.Length..]) == true)
                 : (host?.Answer is null && endpoint.IsAmong(options.ClientUrls))
-                    || await IsGoneAsync(endpoint, host?.Answer, peerUrl: null).ConfigureAwait(false);
+                    || await FindFreedAsync(endpoint, host?.Answer).ConfigureAwait(false) is not null;
             if (!isGone)
             {
                 return StartErrors.TwoClusters(options, $"{own}", $"{endpoint}", $"{cluster} when it last responded; if that "
@@ -59,24 +61,27 @@ internal sealed class RivalHosts(JoinSettings settings, MemberOptions options, I
 
         return null;
 
-        async Task<bool> IsGoneAsync(JoinEndpoint endpoint, HostState? state, string? peerUrl)
+        // Returns the peer URLs of a host that has no rival's data; otherwise null.
+        async Task<IReadOnlyList<string>?> FindFreedAsync(JoinEndpoint endpoint, HostState? state)
         {
-            bool IsThatHost(IReadOnlyList<string> urls) => peerUrl is null || urls.Contains(peerUrl);
-            return state is not null ? IsThatHost(state.PeerUrls) && !RivalClusterRules.RemainsRival(own, state)
-                : await EndpointResult<WaitingMember>.OfAsync(endpoint, at => network.DescribeAsync(at, cancellation))
-                    .ConfigureAwait(false) is { Answer: { MayHaveData: false } empty } && IsThatHost(empty.PeerUrls);
+            if (state is not null)
+            {
+                return RivalClusterRules.RemainsRival(own, state) ? null : state.PeerUrls;
+            }
+
+            return await EndpointResult<WaitingMember>.OfAsync(endpoint, at => network.DescribeAsync(at, cancellation))
+                .ConfigureAwait(false) is { Answer: { MayHaveData: false } empty } ? empty.PeerUrls : null;
         }
     }
 
     /// <summary>
-    /// Finds a host by its URL and address, or else by its URL alone if that names a single host, whose address may have changed.
-    /// Returns null if DNS no longer lists the host, as may happen while it is down.
+    /// Finds a recorded host. Returns null if DNS no longer lists its address, as may happen while it is down. Another address of
+    /// the same name may be a spare's, and says nothing about this host.
     /// </summary>
-    private async Task<EndpointResult<HostState>?> LocateAsync(string url, string address, EndpointResult<HostState>[] seen,
-        Func<JoinEndpoint, Task<HostState>> ask) => JoinEndpoint.Parse(address) is not null
+    private static async Task<EndpointResult<HostState>?> LocateAsync(string url, string address,
+        EndpointResult<HostState>[] seen, Func<JoinEndpoint, Task<HostState>> ask) => JoinEndpoint.Parse(address) is not null
             ? await EndpointResult<HostState>.OfAsync(new JoinEndpoint(address), ask).ConfigureAwait(false)
-            : Array.Find(seen, each => each.Endpoint == new JoinEndpoint(url, address))
-                ?? Array.Find(seen, each => each.Endpoint.Url == url && (address.Length == 0 || settings.Urls.Count > 1));
+            : Array.Find(seen, each => each.Endpoint.Url == url && (address.Length == 0 || each.Endpoint.Address == address));
 
     /// <summary>
     /// Only a client URL that a single host advertises is known to lead to that host. Any other endpoint may be a load balancer,
@@ -91,11 +96,15 @@ internal sealed class RivalHosts(JoinSettings settings, MemberOptions options, I
             .Except(cluster.Members.Where(other => other.Id != member.Id).SelectMany(UrlsOf));
 
         bool isMember = endpoint.IsAmong(cluster.Members.SelectMany(Exclusive));
+
+        // A name that belongs to one member still leads to its host if that returns with another address.
+        bool isOwnName = settings.Urls.Count > 1 && cluster.Members.SelectMany(Exclusive).Contains(endpoint.Url);
+        string place = isOwnName && endpoint.Address is not null ? endpoint.Url : endpoint.Address ?? "";
         return cluster.Members.Where(member => !isMember && !member.IsLearner && !member.IsAtAnyOf(options.PeerUrls))
             .Where(voter => voter.HasPublished)
             .Select(voter => Exclusive(voter).FirstOrDefault(url => JoinEndpoint.Parse(url) is not null)
                 ?? PeerPrefix + voter.PeerUrls[0])
-            .DefaultIfEmpty(endpoint.Address ?? "").Select(address => new Host(endpoint.Url, address, $"{cluster}"));
+            .DefaultIfEmpty(place).Select(address => new Host(endpoint.Url, address, $"{cluster}"));
     }
 
     /// <param name="Url">The URL of --join that led to the host.</param>

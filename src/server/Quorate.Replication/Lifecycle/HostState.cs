@@ -39,6 +39,9 @@ internal sealed record HostState(ulong ClusterId, Lineage? Lineage, IReadOnlyLis
     /// <summary>The client URLs of the member. They are set only in the state of the local host.</summary>
     public IReadOnlyList<string> ClientUrls { get; init; } = [];
 
+    /// <summary>Whether the local member is about to leave its cluster with --force-new-cluster.</summary>
+    public bool IsForcing { get; init; }
+
     public bool Serves => HasLeader && !IsStarting;
 
     public bool IsAlone => Members.Count <= 1;

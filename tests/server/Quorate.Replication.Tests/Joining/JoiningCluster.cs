@@ -23,6 +23,9 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
     /// <summary>Maps a URL with a host name to the machines that this name resolves to.</summary>
     public Dictionary<string, VirtualMember[]> Names { get; } = [];
 
+    /// <summary>Whether the endpoints of <see cref="Names"/> keep the name as their URL, and differ by their address.</summary>
+    public bool KeepsNames { get; set; }
+
     /// <summary>Maps the URL of a load balancer to the machine to which it now leads.</summary>
     public Dictionary<string, VirtualMember> Balancers { get; } = [];
 
@@ -94,7 +97,7 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
 
         public Task<IReadOnlyList<JoinEndpoint>> ResolveAsync(string url, CancellationToken cancellation) =>
             Task.FromResult<IReadOnlyList<JoinEndpoint>>(all.Names.TryGetValue(url, out VirtualMember[]? machines)
-                ? [.. machines.Select(machine => new JoinEndpoint(machine.ClientUrl))]
+                ? [.. machines.Select(machine => EndpointOf(machine, url))]
                 : [new JoinEndpoint(url)]);
 
         public bool IsOnOtherHost(JoinEndpoint endpoint) => endpoint.Url != own.ClientUrl;
@@ -143,8 +146,11 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
                 : throw Unreachable();
         }
 
-        private VirtualMember? Find(JoinEndpoint endpoint) =>
-            all.Balancers.GetValueOrDefault(endpoint.Url) ?? all.Virtual.Machines.Find(each => each.ClientUrl == endpoint.Url);
+        private JoinEndpoint EndpointOf(VirtualMember machine, string name) =>
+            all.KeepsNames ? new(name, new Uri(machine.ClientUrl).Host) : new(machine.ClientUrl);
+
+        private VirtualMember? Find(JoinEndpoint endpoint) => all.Balancers.GetValueOrDefault(endpoint.Url)
+            ?? all.Virtual.Machines.Find(each => endpoint.IsAmong([each.ClientUrl]));
 
         private Member Reach(JoinEndpoint endpoint) =>
             Find(endpoint) is { IsConnected: true, Member: { IsReady: true, IsLearner: false, Cluster.Version: not null } member }

@@ -303,10 +303,13 @@ public sealed class RestoreMistakeTests
         Assert.True(stale.Running is { IsReady: true, Lineage.IsRebuilt: true });
     }
 
-    [Fact]
-    public void A_member_returns_to_its_cluster_once_a_forgotten_force_flag_is_removed_even_if_the_quorum_needs_it()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_member_returns_to_its_cluster_once_a_forgotten_force_flag_is_removed_even_if_the_quorum_needs_it(bool besideGo)
     {
         Bootstrap(_cluster.Machines);
+        _cluster.Machines[1..].ForEach(machine => machine.ImitatesGo = machine.HidesLineage = besideGo);
         _cluster[0].Stop();
         _cluster.RunFor(TimeSpan.FromSeconds(5));
         _cluster[0].Adjust = options => options with { ForceNewCluster = true };
@@ -374,6 +377,23 @@ public sealed class RestoreMistakeTests
         _cluster.Machines[..3].ForEach(machine => _ = _joining.Start(machine));
 
         AssertRefused(stale);
+    }
+
+    [Fact]
+    public void A_spare_under_the_same_DNS_name_does_not_stand_for_the_voters_that_have_refused_a_restore()
+    {
+        var settings = new JoinSettings(["http://east:2379", "http://west:2379"]);
+        Bootstrap(_cluster.Machines);
+        (VirtualMember stale, VirtualMember spare) = (_cluster.AddMachine("d"), _cluster.AddMachine("e"));
+        (_joining.KeepsNames, _joining.Names[settings.Urls[0]]) = (true, [.. _cluster.Machines[..3]]);
+        RestoreAlone(stale, _cluster[0].Running.Id);
+        Assert.Throws<BootstrapException>(() => _joining.Join(stale, settings));
+
+        _cluster.Machines[..3].ForEach(machine => machine.Crash());
+        _joining.Names[settings.Urls[0]] = [spare];
+        _ = _joining.Start(spare, settings);
+
+        Assert.Throws<BootstrapException>(() => _joining.Join(stale, settings));
     }
 
     private static void RestoreAlone(VirtualMember machine, ulong ancestor = 0) =>

@@ -85,6 +85,8 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     /// </summary>
     public bool ImitatesGo { get; set; }
 
+    public bool HidesLineage { get; set; }
+
     /// <summary>Whether the member ignores requests for its member list, although it is connected.</summary>
     public bool IgnoresQuestions { get; set; }
 
@@ -228,7 +230,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
                 found.Running.AppliedIndex)
             {
                 Report = found.ImitatesGo ? null : found.AdjustReport(((IMember)found.Running).Report),
-                Lineage = found.Running.Lineage,
+                Lineage = found.HidesLineage ? null : found.Running.Lineage,
                 SpareBytes = found.Running.Options.Disk?.Announced,
                 Settings = found.Running.Options.ClusterWideSettings,
                 RunsGo = found.ImitatesGo,
