@@ -40,11 +40,14 @@ internal sealed class TenantLimits
         _scans = new PrefixSizeScanRunner(member);
         _uncertain = new UncertainWriteReservations(member, Release);
         member.Auth.Changed += Load;
+        member.Auth.Changed += ForgetDeletedUsers;
         Load();
     }
 
     /// <summary>All limits: those of users, then those of prefixes.</summary>
     public IReadOnlyList<ActiveLimit> All => _table?.All ?? [];
+
+    public int WatchCounterCount => _watches.Count;
 
     /// <summary>
     /// Proposes a request, unless it would exceed a limit of its user or of a prefix. In that case the result fails with
@@ -274,6 +277,27 @@ internal sealed class TenantLimits
         foreach (ActiveLimit limit in All)
         {
             (limit as PrefixByteLimit)?.Forget();
+        }
+    }
+
+    /// <summary>
+    /// Drops the counters of deleted users once they may be the majority, which is rare enough to cost little for each. A counter
+    /// stays while a watch or a limit refers to it, because the user may be added again.
+    /// </summary>
+    private void ForgetDeletedUsers()
+    {
+        var users = _member.Auth.View.Users;
+        if (WatchCounterCount <= 2 * (users.Count + All.Count))
+        {
+            return;
+        }
+
+        foreach ((string user, WatchCounter watches) in _watches)
+        {
+            if (watches.Count == 0 && !users.ContainsKey(user) && _table?.WatcherLimitOf(user) is null)
+            {
+                _watches.TryRemove(user, out _);
+            }
         }
     }
 
