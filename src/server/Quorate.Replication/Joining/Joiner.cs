@@ -95,8 +95,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         if (factory.Options is { Enrolled: null, InitialCluster: [] })
         {
             BootstrapResult data = await factory.OpenAsync(cancellation).ConfigureAwait(false);
-            HostState[] others = await gate.CheckStartAsync(data.Id, data.Cluster.View, data.Lineage.Current, cancellation)
-                .ConfigureAwait(false);
+            HostState[] others = await gate.CheckStartAsync(data, data.Lineage.Current, cancellation).ConfigureAwait(false);
             Version version = await PrepareRestartAsync(data.Id, data.Cluster.View, others, cancellation).ConfigureAwait(false);
             factory.Options = factory.Options with { CompatVersion = version, AwaitsAdmission = gate.IsColdStart };
         }
@@ -170,7 +169,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         using var factory = new MemberFactory(deferred, transport);
         BootstrapResult data = await factory.OpenAsync(cancellation).ConfigureAwait(false);
         await new RivalClusterGuard(settings, deferred, network, transport)
-            .CheckStartAsync(data.Id, data.Cluster.View, Lineage.Recovered(data.Lineage.Current, _options.Random), cancellation)
+            .CheckStartAsync(data, Lineage.Recovered(data.Lineage.Current, _options.Random), cancellation)
             .ConfigureAwait(false);
     }
 

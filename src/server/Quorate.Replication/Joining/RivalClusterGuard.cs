@@ -41,9 +41,11 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
     /// Throws if another cluster forbids this member's start. The hosts of --join are asked only if <see cref="IsColdStart"/> is
     /// set, or if the member has stopped in favour of another cluster before. Returns their answers, or none if it did not ask.
     /// </summary>
-    public async Task<HostState[]> CheckStartAsync(ulong id, ClusterView view, Lineage? lineage, CancellationToken cancellation)
+    public async Task<HostState[]> CheckStartAsync(BootstrapResult data, Lineage? lineage, CancellationToken cancellation)
     {
-        HostState own = Describe(view, lineage);
+        ulong id = data.Id;
+        HostState own =
+            Describe(data.Cluster.View, lineage) with { IsForcing = options.DefersForcing || data.HasUnappliedRecovery() };
         IsColdStart = own.IsAlone || !await IsVoterServingAsync(id, own, s_firstTimeout, cancellation).ConfigureAwait(false);
         return IsColdStart || _rivals.Exist ? await CheckAsync(id, own, cancellation).ConfigureAwait(false) : [];
     }
@@ -97,7 +99,6 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
         Removed = view.LowestRemoved,
         ClientUrls = options.ClientUrls,
         JoinChecksum = options.JoinChecksum,
-        IsForcing = options.DefersForcing,
     };
 
     private async Task<HostState[]> CheckAsync(ulong id, HostState own, CancellationToken cancellation)

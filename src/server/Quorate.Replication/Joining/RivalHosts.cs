@@ -55,7 +55,7 @@ internal sealed class RivalHosts(JoinSettings settings, MemberOptions options, I
             if (!isGone)
             {
                 return StartErrors.TwoClusters(options, $"{own}", $"{endpoint}", $"{cluster} when it last responded; if that "
-                    + $"cluster is gone for good, delete {_file.Path}, or start its emptied hosts first");
+                    + $"cluster is gone for good or has new addresses, delete {_file.Path}, or start its emptied hosts first");
             }
         }
 

@@ -12,12 +12,12 @@ internal readonly record struct ClusterRelation(HostState Own, HostState Other)
     /// <summary>Whether both hosts belong to one and the same cluster.</summary>
     /// <remarks>
     /// Equal ids and matching lineages are not enough in three cases. Go etcd has no lineage, so it matches even the one that
-    /// --force-new-cluster is about to begin. A freshly restored cluster of one has an incomplete lineage,
+    /// a forced recovery is about to begin. A freshly restored cluster of one has an incomplete lineage,
     /// which matches that of an earlier restore of the same snapshot. And clusters of one that were started with etcd's default
     /// flags have the same ids and perhaps no lineage, so only their client URLs tell them apart.
     /// </remarks>
     public bool IsSameCluster => Own.ClusterId == Other.ClusterId && !Lineage.Differ(Own.Lineage, Other.Lineage)
-        && !Own.IsForcing && !(Own.IsFreshRestore && Other.Lineage is { IsComplete: true })
+        && !(Own.IsForcing && Other.Lineage is null) && !(Own.IsFreshRestore && Other.Lineage is { IsComplete: true })
         && !((Own.Members, Other.Members) is ([var self], [var twin]) && self.Id == twin.Id
             && !twin.ClientUrls.Intersect(Own.ClientUrls).Any());
 

@@ -39,7 +39,7 @@ internal sealed record HostState(ulong ClusterId, Lineage? Lineage, IReadOnlyLis
     /// <summary>The client URLs of the member. They are set only in the state of the local host.</summary>
     public IReadOnlyList<string> ClientUrls { get; init; } = [];
 
-    /// <summary>Whether the local member is about to leave its cluster with --force-new-cluster.</summary>
+    /// <summary>Whether the local member is about to leave its cluster by a forced recovery.</summary>
     public bool IsForcing { get; init; }
 
     public bool Serves => HasLeader && !IsStarting;

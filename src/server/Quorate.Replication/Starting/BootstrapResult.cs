@@ -56,6 +56,27 @@ internal sealed record BootstrapResult
 
     public IReadOnlyList<string> StoredPeerUrls => Cluster.View.Members.GetValueOrDefault(Id)?.PeerUrls ?? [];
 
+    /// <summary>Whether a forced recovery has removed all other members in the log, but not yet in the database.</summary>
+    public bool HasUnappliedRecovery()
+    {
+        HashSet<ulong> others = [.. Cluster.View.Members.Keys.Where(member => member != Id)];
+        if (others.Count == 0 || Lineage.Current is not { Origin: LineageOrigin.Recovered })
+        {
+            return false;
+        }
+
+        for (ulong index = Applied + 1; index <= Entries.LastIndex; index++)
+        {
+            if (Entries[index].Type == EntryType.ConfChange
+                && RaftWire.DecodeConfChange(Entries[index].Data) is { Type: ConfChangeType.RemoveNode } removal)
+            {
+                others.Remove(removal.NodeId);
+            }
+        }
+
+        return others.Count == 0;
+    }
+
     /// <summary>
     /// Writes the initial entries of a new cluster, one for each member, and returns the state with them. Entries that an
     /// interrupted first start has already written are checked and kept.

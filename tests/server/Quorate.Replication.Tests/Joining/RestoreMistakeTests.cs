@@ -1,6 +1,7 @@
 using System.Text;
 using Quorate.Mvcc.Backing;
 using Quorate.Replication.Joining;
+using Quorate.Replication.Running;
 using Quorate.Replication.Tests.Members;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -394,6 +395,21 @@ public sealed class RestoreMistakeTests
         _ = _joining.Start(spare, settings);
 
         Assert.Throws<BootstrapException>(() => _joining.Join(stale, settings));
+    }
+
+    [Fact]
+    public void A_recovery_that_has_never_run_does_not_start_beside_Go_voters_with_a_quorum()
+    {
+        Bootstrap(_cluster.Machines);
+        _cluster.Machines[1..].ForEach(machine => machine.ImitatesGo = machine.HidesLineage = true);
+        _cluster[0].Stop();
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+        using (var recovery = new MemberFactory(_cluster[0].Options(joins: false) with { ForceNewCluster = true }, _cluster[0]))
+        {
+            _cluster.Wait(recovery.OpenAsync(CancellationToken.None));
+        }
+
+        AssertRefused(_cluster[0]);
     }
 
     private static void RestoreAlone(VirtualMember machine, ulong ancestor = 0) =>
