@@ -2,8 +2,8 @@ using Grpc.Core;
 
 namespace Quorate.Proxy.Tests;
 
-/// <summary>A fake ServerCallContext without request headers and without a deadline.</summary>
-internal sealed class PlainCall : ServerCallContext
+/// <summary>A fake ServerCallContext without a deadline.</summary>
+internal sealed class PlainCall(params Metadata.Entry[] headers) : ServerCallContext
 {
     protected override string MethodCore => "";
 
@@ -13,7 +13,7 @@ internal sealed class PlainCall : ServerCallContext
 
     protected override DateTime DeadlineCore => DateTime.MaxValue;
 
-    protected override Metadata RequestHeadersCore => [];
+    protected override Metadata RequestHeadersCore => [.. headers];
 
     protected override CancellationToken CancellationTokenCore => default;
 

@@ -51,11 +51,15 @@ internal sealed class RenewalStream(EtcdClient client, Metadata headers, Supervi
     {
         long start = Stopwatch.GetTimestamp();
         int usualAttempts = 2 * client.Connection.Endpoints.Count;
+
+        // Clients that require a leader, as Go's does for renewals, reopen their streams, at another proxy if they have one.
+        // Waiting for a member would use up their leases. Other clients may lose a lease with its stream, so they do wait.
+        TimeSpan? patience = RequireLeaderEnforcer.IsRequiredBy(headers) ? TimeSpan.Zero : null;
         for (int attempt = 1; ; attempt++)
         {
             try
             {
-                return await MemberWait.RunAsync(() => AskAsync(id, cancellation), cancellation).ConfigureAwait(false);
+                return await MemberWait.RunAsync(() => AskAsync(id, cancellation), cancellation, patience).ConfigureAwait(false);
             }
             catch (Exception error) when ((attempt < usualAttempts || Stopwatch.GetElapsedTime(start) < s_retryTime)
                 && (error is TimeoutException or RpcException { StatusCode: StatusCode.Unavailable }
