@@ -28,6 +28,7 @@ public sealed class PromotionWaitTests : IDisposable
         Task put = CheckAsync("KV/Put");
         await CheckAsync("Maintenance/Status");
         await Assert.ThrowsAsync<EtcdException>(() => CheckAsync("Cluster/MemberPromote"));
+        await Assert.ThrowsAsync<EtcdException>(() => CheckAsync("Lease/LeaseKeepAlive").WaitAsync(TimeSpan.Zero));
         Assert.False(put.IsCompleted);
 
         if (isPromoted)

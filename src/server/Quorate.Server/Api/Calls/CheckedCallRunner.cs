@@ -132,9 +132,12 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
 
     private bool NeedsVoter(object? request) => !_method.OnLearners || request is RangeRequest { Serializable: false };
 
-    /// <summary>An operator's calls do not wait, because the promotion may depend on them.</summary>
+    /// <summary>
+    /// An operator's calls do not wait, because the promotion may depend on them. Nor do renewals: their real deadline is the
+    /// end of a lease, and after a refusal their clients still have time to try another member.
+    /// </summary>
     private bool AwaitsPromotion(object? request) => services.Promotion is { IsOver: false } && NeedsVoter(request)
-        && _method is { Effect: not RpcEffect.Admin, Inspects: false };
+        && _method is { Effect: not (RpcEffect.Admin or RpcEffect.Renewal), Inspects: false };
 
     private async Task CheckLaterAsync(object? request, ServerCallContext call)
     {
