@@ -39,7 +39,7 @@ internal sealed class RivalHosts(JoinSettings settings, MemberOptions options, I
         Func<JoinEndpoint, Task<HostState>> ask, CancellationToken cancellation)
     {
         // A refused --force-new-cluster records this member's own cluster, which is no rival once the flag is removed.
-        string[] ownNames = own.IsForcing ? [] : [$"{own}", $"{own with { Lineage = null }}"];
+        string[] ownNames = own.IsForcing || own.IsLoneRecovery ? [] : [$"{own}", $"{own with { Lineage = null }}"];
         IReadOnlyList<string>?[]? freed = null;
         foreach ((string url, string address, string cluster) in
             Stored.Where(host => settings.Urls.Contains(host.Url) && !ownNames.Contains(host.Cluster)))

@@ -11,13 +11,14 @@ internal readonly record struct ClusterRelation(HostState Own, HostState Other)
 {
     /// <summary>Whether both hosts belong to one and the same cluster.</summary>
     /// <remarks>
-    /// Equal ids and matching lineages are not enough in three cases. Go etcd has no lineage, so it matches even the one that
-    /// a forced recovery is about to begin. A freshly restored cluster of one has an incomplete lineage,
-    /// which matches that of an earlier restore of the same snapshot. And clusters of one that were started with etcd's default
-    /// flags have the same ids and perhaps no lineage, so only their client URLs tell them apart.
+    /// Equal ids and matching lineages are not enough in three cases. Go etcd has no lineage, so it matches even that of a forced
+    /// recovery which is leaving it behind, or has done so. A freshly restored cluster of one has an incomplete lineage, which
+    /// matches that of an earlier restore of the same snapshot. And clusters of one that were started with etcd's default flags
+    /// have the same ids and perhaps no lineage, so only their client URLs tell them apart.
     /// </remarks>
     public bool IsSameCluster => Own.ClusterId == Other.ClusterId && !Lineage.Differ(Own.Lineage, Other.Lineage)
-        && !(Own.IsForcing && Other.Lineage is null) && !(Own.IsFreshRestore && Other.Lineage is { IsComplete: true })
+        && !(Own.IsForcing && Other.Lineage is null) && !Reversed.WasLeftBehind
+        && !(Own.IsFreshRestore && Other.Lineage is { IsComplete: true })
         && !((Own.Members, Other.Members) is ([var self], [var twin]) && self.Id == twin.Id
             && !twin.ClientUrls.Intersect(Own.ClientUrls).Any());
 
@@ -64,8 +65,15 @@ internal readonly record struct ClusterRelation(HostState Own, HostState Other)
 
     public ClusterRelation Reversed => new(Other, Own);
 
-    private bool ContinuesLog => Own.ClusterId == Other.ClusterId && Other.Lineage?.Replaces(Own.Lineage) == true
-        && !Own.Lineage!.Ancestors.Contains(Other.Lineage.Run);
+    private bool ContinuesLog => Own.ClusterId == Other.ClusterId && (WasLeftBehind
+        || (Other.Lineage?.Replaces(Own.Lineage) == true && !Own.Lineage!.Ancestors.Contains(Other.Lineage.Run)));
+
+    /// <summary>
+    /// Whether this host has no lineage, but still lists members that the other one has dropped in a forced recovery. A Go member
+    /// that has joined the recovery has no lineage either, but then the recovery is no longer alone.
+    /// </summary>
+    private bool WasLeftBehind =>
+        Own.Lineage is null && Other.IsLoneRecovery && Own.Members.Select(member => member.Id).Intersect(Other.Removed).Any();
 
     private bool RecordsDescent => ContinuesLog
         || Own.Members.Select(member => member.Id).Concat(Own.Removed).Intersect(Other.Lineage?.Ancestors ?? []).Any();

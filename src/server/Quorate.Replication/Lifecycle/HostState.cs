@@ -48,6 +48,8 @@ internal sealed record HostState(ulong ClusterId, Lineage? Lineage, IReadOnlyLis
 
     public bool IsRebuilt => Lineage is { IsRebuilt: true };
 
+    public bool IsLoneRecovery => IsAlone && Lineage is { Origin: LineageOrigin.Recovered };
+
     public bool IsFreshRestore => Members.Count == 1 && Lineage is { Origin: LineageOrigin.Restored, IsComplete: false };
 
     public static HostState Of(RemoteCluster told, IReadOnlyList<string> peerUrls) =>

@@ -412,6 +412,41 @@ public sealed class RestoreMistakeTests
         AssertRefused(_cluster[0]);
     }
 
+    [Fact]
+    public void A_recovery_that_has_run_stays_down_once_Go_voters_with_a_quorum_have_refused_it()
+    {
+        RecoverBesideGo();
+        _cluster.Machines[1..].ForEach(machine => machine.Start());
+        _cluster.Until(() => _cluster[1].Running.IsReady);
+
+        AssertRefused(_cluster[0]);
+        _cluster.Machines[1..].ForEach(machine => machine.Crash());
+        AssertRefused(_cluster[0]);
+    }
+
+    [Fact]
+    public void A_recovery_restarts_beside_a_Go_voter_without_a_quorum()
+    {
+        RecoverBesideGo();
+        _cluster[1].Start();
+
+        _joining.Join(_cluster[0]);
+
+        Assert.True(_cluster[0].Running is { IsReady: true, Lineage.IsRebuilt: true });
+    }
+
+    /// <summary>Lets the first of three members run as a recovery while the others are down, and then stops it too.</summary>
+    private void RecoverBesideGo()
+    {
+        Bootstrap(_cluster.Machines);
+        _cluster.Machines[1..].ForEach(machine => machine.ImitatesGo = machine.HidesLineage = true);
+        _cluster.Machines.ForEach(machine => machine.Crash());
+        _cluster[0].Adjust = options => options with { ForceNewCluster = true };
+        _joining.Join(_cluster[0]);
+        _cluster[0].Stop();
+        _cluster[0].Adjust = options => options;
+    }
+
     private static void RestoreAlone(VirtualMember machine, ulong ancestor = 0) =>
         Restore(machine, [(machine.Name, [Placeholder])], ancestor);
 
