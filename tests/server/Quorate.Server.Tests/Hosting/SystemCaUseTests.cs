@@ -7,6 +7,7 @@ public sealed class SystemCaUseTests
 {
     [Theory]
     [InlineData(false, "--cluster-secret=s")]
+    [InlineData(true, "--cluster-secret=s --cluster-secret-allow-http")]
     [InlineData(false, "--peer-trusted-ca-file=ca --trusted-ca-file=ca --listen-client-urls=https://127.0.0.1:2379")]
     [InlineData(true, "--peer-trusted-ca-file=ca --trusted-ca-file=ca --listen-client-urls=http://127.0.0.1:2379")]
     [InlineData(true, "--peer-trusted-ca-file=ca --listen-client-urls=https://127.0.0.1:2379")]

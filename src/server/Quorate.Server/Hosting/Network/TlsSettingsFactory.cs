@@ -83,8 +83,9 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
         // The console calls the other members for a browser that has shown no certificate.
         bool forConsole = flags.Console.Value != "false" && (!Has(flags.TrustedCaFile)
             || options.ClientListenUrls.Concat(options.Member.ListenClientHttpUrls.Value).Any(url => !url.IsTls));
-        return (!flags.Secret.IsUsed && (forPeers || forClients || forConsole)) || options.Discovery.Endpoints.Value.Count > 0
-            || options.Tracing.Enable.Value;
+        bool forMembers = flags.Secret.IsUsed
+            ? forConsole && flags.Secret.AllowsHttp.Value : forPeers || forClients || forConsole;
+        return forMembers || options.Discovery.Endpoints.Value.Count > 0 || options.Tracing.Enable.Value;
     }
 
     private static ReloadingFile<ClusterSecret>? OpenSecret(ClusterSecretFlags flags, EtcdLog log)
