@@ -12,7 +12,7 @@ internal static class SettingWarnings
 
     /// <summary>
     /// The quota above which the server warns, in bytes. Every operation has been measured with databases up to this size
-    /// (docs/benchmarks.md).
+    /// (bench/side-by-side --large).
     /// </summary>
     private const long HighestQuota = 32L * 1024 * 1024 * 1024;
 
