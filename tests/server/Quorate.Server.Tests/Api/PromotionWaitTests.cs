@@ -1,3 +1,4 @@
+using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Calls;
@@ -28,7 +29,9 @@ public sealed class PromotionWaitTests : IDisposable
         Task put = CheckAsync("KV/Put");
         await CheckAsync("Maintenance/Status");
         await Assert.ThrowsAsync<EtcdException>(() => CheckAsync("Cluster/MemberPromote"));
-        await Assert.ThrowsAsync<EtcdException>(() => CheckAsync("Lease/LeaseKeepAlive").WaitAsync(TimeSpan.Zero));
+        EtcdException renewal =
+            await Assert.ThrowsAsync<EtcdException>(() => CheckAsync("Lease/LeaseKeepAlive").WaitAsync(TimeSpan.Zero));
+        Assert.Equal(StatusCode.Unavailable, renewal.Code);
         Assert.False(put.IsCompleted);
 
         if (isPromoted)

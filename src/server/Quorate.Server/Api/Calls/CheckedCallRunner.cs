@@ -34,7 +34,10 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
 
         if (_member.IsLearner && NeedsVoter(request))
         {
-            throw services.AsOfVersion(EtcdErrors.NotSupportedForLearner);
+            // While a promotion may be near, renewals get a code after which every client opens another stream.
+            EtcdException refusal = EtcdErrors.NotSupportedForLearner;
+            throw _method.Effect == RpcEffect.Renewal && services.Promotion is { IsOver: false }
+                ? new EtcdException(StatusCode.Unavailable, refusal.Message) : services.AsOfVersion(refusal);
         }
 
         if (_member.LeaderId == 0 && CallMetadata.WantsLeader(call))
