@@ -1,3 +1,5 @@
+using Grpc.Core;
+using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Context;
 using Quorate.Replication.Lifecycle;
 using Quorate.Server.Membership;
@@ -11,17 +13,21 @@ namespace Quorate.Replication.Joining;
 /// </summary>
 internal sealed class HostClusterProbe(JoinSettings settings, HostState own, IJoinNetwork network, IPeerTransport transport)
 {
+    /// <summary>
+    /// How many requests go at once to an endpoint that may be a load balancer. It can lead any of them to a host that does not
+    /// serve, such as this one.
+    /// </summary>
+    private const int BalancedRequests = 3;
+
     private static readonly TimeSpan s_readTimeout = TimeSpan.FromSeconds(3);
 
     public async Task<HostState> AskAsync(JoinEndpoint endpoint, TimeSpan timeout, CancellationToken cancellation)
     {
-        Task<EndpointResult<MemberListing>> ListAsync(bool isLinearizable, TimeSpan limit) =>
-            EndpointResult<MemberListing>.OfAsync(endpoint, at => network.ListAsync(at, isLinearizable, limit, cancellation));
-
-        IReadOnlyList<string> likely = own.Members.FirstOrDefault(member => endpoint.IsAmong(member.ClientUrls))?.PeerUrls
-            ?? GuessPeerUrls(endpoint);
+        ClusterMember? known = own.Members.FirstOrDefault(member => endpoint.IsAmong(member.ClientUrls));
+        IReadOnlyList<string> likely = known?.PeerUrls ?? GuessPeerUrls(endpoint);
         Task<RemoteCluster?> atPeerPort = transport.AskAsync([.. likely.Except(own.PeerUrls)], cancellation, timeout);
-        Task<EndpointResult<MemberListing>> atClientPort = ListAsync(isLinearizable: false, timeout);
+        Task<EndpointResult<MemberListing>> atClientPort =
+            ListAnyAsync(endpoint, known is null ? BalancedRequests : 1, timeout, cancellation);
         HostState host = await atPeerPort.ConfigureAwait(false) is { } told ? HostState.Of(told, likely)
             : await atClientPort.ConfigureAwait(false) switch
             {
@@ -30,12 +36,49 @@ internal sealed class HostClusterProbe(JoinSettings settings, HostState own, IJo
                 var failed => throw failed.Error!,
             };
 
-        // If another cluster seems to be serving, test that with a linearizable read, and count it as leaderless if the read
-        // fails for another reason than this member's --join-* flags. The host's own report is not enough: Go etcd does not
-        // report whether it has a leader, and any member needs some seconds to notice that it has lost its leader.
         return !host.Serves || new ClusterRelation(own, host).IsSameCluster
-            || await ListAsync(isLinearizable: true, s_readTimeout).ConfigureAwait(false) is { Error: null or JoinFlagException }
-                ? host : host with { HasLeader = false };
+            || await HasQuorumAsync(endpoint, host, cancellation).ConfigureAwait(false) ? host : host with { HasLeader = false };
+    }
+
+    /// <summary>Sends several requests at once, and prefers an outcome that shows a cluster.</summary>
+    private async Task<EndpointResult<MemberListing>> ListAnyAsync(JoinEndpoint endpoint, int count, TimeSpan timeout,
+        CancellationToken cancellation)
+    {
+        Task<EndpointResult<MemberListing>>[] requests = [.. Enumerable.Range(0, count).Select(_ =>
+            EndpointResult<MemberListing>.OfAsync(endpoint, at => network.ListAsync(at, false, timeout, cancellation)))];
+        EndpointResult<MemberListing>[] outcomes = await Task.WhenAll(requests).ConfigureAwait(false);
+        return Array.Find(outcomes, each => each.Error is null or JoinFlagException { NeedsLogin: true }) ?? outcomes[0];
+    }
+
+    /// <summary>
+    /// Tests with a linearizable read whether another cluster serves. A read that fails because of this member's --join-* flags
+    /// counts as a success. The host's own report is not enough: Go etcd does not report whether it has a leader, and any member
+    /// needs some seconds to notice that it has lost its leader.
+    /// </summary>
+    private async Task<bool> HasQuorumAsync(JoinEndpoint endpoint, HostState host, CancellationToken cancellation)
+    {
+        Task<EndpointResult<MemberListing>> ReadAsync(JoinEndpoint at) => EndpointResult<MemberListing>
+            .OfAsync(at, _ => network.ListAsync(at, isLinearizable: true, s_readTimeout, cancellation));
+
+        EtcdException? error = (await ReadAsync(endpoint).ConfigureAwait(false)).Error;
+        if (error is null or JoinFlagException)
+        {
+            return true;
+        }
+
+        // Only a timeout at the host itself shows that it has no quorum. A load balancer may have led the read elsewhere, and Go
+        // etcd fails a read when it gets a new leader. So try once more, at the host's own URL if the endpoint is another.
+        string[] urls = [.. host.Members.Where(member => member.IsAtAnyOf(host.PeerUrls))
+            .SelectMany(member => DialableUrls.Of(member.ClientUrls, member.PeerUrls))];
+        bool isDirect = endpoint.IsAmong(urls);
+        if (isDirect && error.Code == StatusCode.DeadlineExceeded)
+        {
+            return false;
+        }
+
+        string? url = isDirect ? null : urls.Except(own.ClientUrls).FirstOrDefault();
+        EndpointResult<MemberListing> second = await ReadAsync(url is null ? endpoint : new(url)).ConfigureAwait(false);
+        return second.Answer?.ClusterId == host.ClusterId || second.Error is JoinFlagException { NeedsLogin: true };
     }
 
     /// <summary>

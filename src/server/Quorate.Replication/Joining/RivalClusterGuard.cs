@@ -1,3 +1,4 @@
+using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Context;
 using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
@@ -154,8 +155,17 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
         return StartErrors.TwoClusters(options, $"{own}", $"{rival.Endpoint}", $"{rival.Answer}");
     }
 
+    /// <summary>
+    /// The client URLs of the voters that a forced recovery is about to leave. They are asked besides the hosts of --join, which
+    /// may be a load balancer that leads to none of them just now.
+    /// </summary>
+    private static IEnumerable<string> VotersLeft(HostState own) => own.Members
+        .Where(member => own.IsForcing && !member.IsLearner && !member.IsAtAnyOf(own.PeerUrls))
+        .SelectMany(member => DialableUrls.Of(member.ClientUrls, member.PeerUrls))
+        .Where(url => JoinEndpoint.Parse(url) is not null);
+
     private Task<EndpointResult<HostState>[]> LookAsync(HostState own, TimeSpan timeout, CancellationToken cancellation) =>
-        EndpointResult<HostState>.OfAllAsync(network, settings.Urls.Except(options.ClientUrls),
+        EndpointResult<HostState>.OfAllAsync(network, settings.Urls.Concat(VotersLeft(own)).Except(options.ClientUrls),
             endpoint => new HostClusterProbe(settings, own, network, transport).AskAsync(endpoint, timeout, cancellation),
             cancellation,
             endpoint => !endpoint.IsAmong(options.ClientUrls));

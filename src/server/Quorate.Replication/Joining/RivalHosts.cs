@@ -55,7 +55,8 @@ internal sealed class RivalHosts(JoinSettings settings, MemberOptions options, I
             if (!isGone)
             {
                 return StartErrors.TwoClusters(options, $"{own}", $"{endpoint}", $"{cluster} when it last responded; if that "
-                    + $"cluster is gone for good or has new addresses, delete {_file.Path}, or start its emptied hosts first");
+                    + $"cluster is gone for good or has new addresses, delete {_file.Path}; if its hosts have --join, "
+                    + "it is enough to start them empty");
             }
         }
 
@@ -100,11 +101,14 @@ internal sealed class RivalHosts(JoinSettings settings, MemberOptions options, I
         // A name that belongs to one member still leads to its host if that returns with another address.
         bool isOwnName = settings.Urls.Count > 1 && cluster.Members.SelectMany(Exclusive).Contains(endpoint.Url);
         string place = isOwnName && endpoint.Address is not null ? endpoint.Url : endpoint.Address ?? "";
+
+        // A voter that was asked besides the hosts of --join is recorded as one behind the first of them.
+        (string url, place) = settings.Urls.Contains(endpoint.Url) ? (endpoint.Url, place) : (settings.Urls[0], endpoint.Url);
         return cluster.Members.Where(member => !isMember && !member.IsLearner && !member.IsAtAnyOf(options.PeerUrls))
             .Where(voter => voter.HasPublished)
-            .Select(voter => Exclusive(voter).FirstOrDefault(url => JoinEndpoint.Parse(url) is not null)
+            .Select(voter => Exclusive(voter).FirstOrDefault(each => JoinEndpoint.Parse(each) is not null)
                 ?? PeerPrefix + voter.PeerUrls[0])
-            .DefaultIfEmpty(place).Select(address => new Host(endpoint.Url, address, $"{cluster}"));
+            .DefaultIfEmpty(place).Select(address => new Host(url, address, $"{cluster}"));
     }
 
     /// <param name="Url">The URL of --join that led to the host.</param>

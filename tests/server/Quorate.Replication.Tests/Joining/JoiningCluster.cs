@@ -29,6 +29,9 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
     /// <summary>Maps the URL of a load balancer to the machine to which it now leads.</summary>
     public Dictionary<string, VirtualMember> Balancers { get; } = [];
 
+    /// <summary>The machines to which <see cref="Balancers"/> lead their next requests instead, one each.</summary>
+    public Queue<VirtualMember> Detours { get; } = [];
+
     /// <summary>Whether membership changes take effect but their responses are lost.</summary>
     public bool LosesAnswers { get; set; }
 
@@ -149,8 +152,15 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
         private JoinEndpoint EndpointOf(VirtualMember machine, string name) =>
             all.KeepsNames ? new(name, new Uri(machine.ClientUrl).Host) : new(machine.ClientUrl);
 
-        private VirtualMember? Find(JoinEndpoint endpoint) => all.Balancers.GetValueOrDefault(endpoint.Url)
-            ?? all.Virtual.Machines.Find(each => endpoint.IsAmong([each.ClientUrl]));
+        private VirtualMember? Find(JoinEndpoint endpoint)
+        {
+            if (!all.Balancers.TryGetValue(endpoint.Url, out VirtualMember? usual))
+            {
+                return all.Virtual.Machines.Find(each => endpoint.IsAmong([each.ClientUrl]));
+            }
+
+            return all.Detours.TryDequeue(out VirtualMember? other) ? other : usual;
+        }
 
         private Member Reach(JoinEndpoint endpoint) =>
             Find(endpoint) is { IsConnected: true, Member: { IsReady: true, IsLearner: false, Cluster.Version: not null } member }

@@ -380,6 +380,47 @@ public sealed class RestoreMistakeTests
         AssertRefused(stale);
     }
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(2)]
+    [InlineData(3)]
+    public void A_restore_stays_down_although_the_load_balancer_leads_one_of_its_requests_back_to_it(int request)
+    {
+        var settings = new JoinSettings(["http://balancer:2379"]);
+        Bootstrap(_cluster.Machines);
+        VirtualMember stale = _cluster.AddMachine("d");
+        RestoreAlone(stale, _cluster[0].Running.Id);
+        _joining.Balancers[settings.Urls[0]] = _cluster[0];
+        Enumerable.Repeat(_cluster[0], request).Append(stale).ToList().ForEach(_joining.Detours.Enqueue);
+        Assert.Throws<BootstrapException>(() => _cluster.Wait(_joining.Start(stale, settings)));
+
+        _cluster.Machines[..3].ForEach(machine => machine.Crash());
+
+        Assert.Throws<BootstrapException>(() => _cluster.Wait(_joining.Start(stale, settings)));
+    }
+
+    [Fact]
+    public void A_forgotten_force_flag_is_refused_by_the_known_voters_if_the_load_balancer_leads_to_none_of_them()
+    {
+        var settings = new JoinSettings(["http://balancer:2379"]);
+        Bootstrap(_cluster.Machines);
+        _joining.Balancers[settings.Urls[0]] = _cluster[0];
+        _cluster[0].Stop();
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+        _cluster.Put(_cluster[1], "k", "acknowledged");
+        _cluster[0].Adjust = options => options with { ForceNewCluster = true };
+        Assert.Throws<BootstrapException>(() => _cluster.Wait(_joining.Start(_cluster[0], settings)));
+        _cluster.Machines[1..].ForEach(machine => machine.Crash());
+        Assert.Throws<BootstrapException>(() => _cluster.Wait(_joining.Start(_cluster[0], settings)));
+
+        _cluster[0].Adjust = options => options;
+        _cluster[1].Start();
+        _joining.Join(_cluster[0], settings);
+
+        Assert.Equal("acknowledged", _cluster.Get(_cluster[0], "k"));
+    }
+
     [Fact]
     public void A_spare_under_the_same_DNS_name_does_not_stand_for_the_voters_that_have_refused_a_restore()
     {
