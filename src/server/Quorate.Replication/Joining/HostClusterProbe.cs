@@ -36,8 +36,28 @@ internal sealed class HostClusterProbe(JoinSettings settings, HostState own, IJo
                 var failed => throw failed.Error!,
             };
 
-        return !host.Serves || new ClusterRelation(own, host).IsSameCluster
-            || await HasQuorumAsync(endpoint, host, cancellation).ConfigureAwait(false) ? host : host with { HasLeader = false };
+        bool isRight = !host.Serves || new ClusterRelation(own, host).IsSameCluster
+            || (!await IsMinorityLeftBehindAsync(host, cancellation).ConfigureAwait(false)
+                && await HasQuorumAsync(endpoint, host, cancellation).ConfigureAwait(false));
+        return isRight ? host : host with { HasLeader = false };
+    }
+
+    /// <summary>
+    /// Whether a host without a lineage belongs to the cluster of which this member is the forced recovery, and too few of its
+    /// voters respond for a quorum. A read cannot always show that: etcd 3.4 lists its members without a quorum, and a refused
+    /// certificate says nothing. Mistaking such a survivor for a serving cluster would keep the only working member down.
+    /// </summary>
+    private async Task<bool> IsMinorityLeftBehindAsync(HostState host, CancellationToken cancellation)
+    {
+        if (!(own.IsForcing || own.IsLoneRecovery) || host.Lineage is not null || host.ClusterId != own.ClusterId)
+        {
+            return false;
+        }
+
+        ClusterMember[] voters = [.. host.Members.Where(member => !member.IsLearner)];
+        RemoteCluster?[] answers = await Task.WhenAll(voters.Select(voter =>
+            transport.AskAsync([.. voter.PeerUrls.Except(own.PeerUrls)], cancellation, s_readTimeout))).ConfigureAwait(false);
+        return 2 * answers.Count(told => told?.ClusterId == host.ClusterId) <= voters.Length;
     }
 
     /// <summary>Sends several requests at once, and prefers an outcome that shows a cluster.</summary>

@@ -29,6 +29,9 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
     /// <summary>Maps the URL of a load balancer to the machine to which it now leads.</summary>
     public Dictionary<string, VirtualMember> Balancers { get; } = [];
 
+    /// <summary>Whether all client ports refuse the certificate with which a member asks for their lists.</summary>
+    public bool RefusesCertificates { get; set; }
+
     /// <summary>The machines to which <see cref="Balancers"/> lead their next requests instead, one each.</summary>
     public Queue<VirtualMember> Detours { get; } = [];
 
@@ -113,6 +116,11 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
             CancellationToken cancellation)
         {
             all.Listings++;
+            if (all.RefusesCertificates && Find(endpoint)?.Member is not null)
+            {
+                throw new JoinFlagException("bad certificate", "give --join-cert");
+            }
+
             Member member = all.HidesLists ? throw Unreachable() : Reach(endpoint);
             if (isLinearizable)
             {

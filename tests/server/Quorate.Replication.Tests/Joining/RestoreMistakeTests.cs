@@ -465,11 +465,16 @@ public sealed class RestoreMistakeTests
         AssertRefused(_cluster[0]);
     }
 
-    [Fact]
-    public void A_recovery_restarts_beside_a_Go_voter_without_a_quorum()
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, true)]
+    public void A_recovery_restarts_beside_a_Go_voter_without_a_quorum(bool keepsFlag, bool refusesCertificates)
     {
         RecoverBesideGo();
         _cluster[1].Start();
+        _cluster[0].Adjust = options => options with { ForceNewCluster = keepsFlag };
+        _joining.RefusesCertificates = refusesCertificates;
 
         _joining.Join(_cluster[0]);
 
