@@ -52,7 +52,9 @@ try
             + (AllRun() ? $"load and members took {(CpuTime() - cpu) / watch.Elapsed:0.00} cores" : "a member has ENDED"));
     }
 
-    bool isFlat = churns ? Summary.LevelsOff(samples, Sample.LiveHeap, 0.05) : Summary.LevelsOff(samples, Sample.Resident, 0.2);
+    // Visitors take about half an hour to fill a member's bounded records of recent calls and of its load.
+    bool isFlat = churns ? Summary.LevelsOff(samples, Sample.LiveHeap, allowed: 0.05, warmUp: 2)
+        : Summary.LevelsOff(samples, Sample.Resident, allowed: 0.2, warmUp: 1);
     return Summary.Accepts(load.Errors, toleratesTransient: churns) && isFlat && AllRun() ? 0 : 1;
 }
 catch (Exception error) when (error is RpcException or IOException)

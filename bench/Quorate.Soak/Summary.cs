@@ -12,10 +12,11 @@ internal static class Summary
         "has been compacted", "revision of auth store is old",
     ];
 
-    /// <summary>The first quarter fills caches and the database; from then on what is held must not grow.</summary>
+    /// <summary>Once caches and the database have filled, what is held must not grow.</summary>
     /// <param name="judged">The kind of memory that counts.</param>
-    /// <param name="allowed">The share by which it may grow on any member from the second quarter to the last.</param>
-    public static bool LevelsOff(List<Sample> samples, string judged, double allowed)
+    /// <param name="allowed">The share by which it may grow on any member until the last quarter.</param>
+    /// <param name="warmUp">The number of quarters in which it may grow freely. The next one is the baseline.</param>
+    public static bool LevelsOff(List<Sample> samples, string judged, double allowed, int warmUp)
     {
         if (samples.Count < Quarters || samples[0].Largest(judged) == 0)
         {
@@ -33,12 +34,12 @@ internal static class Summary
                     each => each.Item.Memory[member].GetValueOrDefault(name));
                 Console.WriteLine($"{name,-24} m{member}"
                     + string.Concat(quarters.Select(quarter => $"{quarter.Average(),9:0.00} ({quarter.Min(),6:0.00})")));
-                growth = name == judged ? Math.Max(growth, (quarters[3].Average() / quarters[1].Average()) - 1) : growth;
+                growth = name == judged ? Math.Max(growth, (quarters[3].Average() / quarters[warmUp].Average()) - 1) : growth;
             }
         }
 
         Console.WriteLine($"{judged} {(growth <= allowed ? "levels off" : "GROWS")}: up to {growth:+0.0%;-0.0%} "
-            + $"from the second quarter to the last, where {allowed:0%} is allowed");
+            + $"from quarter {warmUp + 1} to the last, where {allowed:0%} is allowed");
         return growth <= allowed;
     }
 
