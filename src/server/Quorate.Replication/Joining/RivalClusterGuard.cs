@@ -45,8 +45,11 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
     public async Task<HostState[]> CheckStartAsync(BootstrapResult data, Lineage? lineage, CancellationToken cancellation)
     {
         ulong id = data.Id;
-        HostState own =
-            Describe(data.Cluster.View, lineage) with { IsForcing = options.DefersForcing || data.HasUnappliedRecovery() };
+        HostState own = Describe(data.Cluster.View, lineage) with
+        {
+            IsForcing = options.DefersForcing || data.HasUnappliedRecovery(),
+            IsUnlisted = !data.Cluster.View.Members.ContainsKey(id),
+        };
         IsColdStart = own.IsAlone || !await IsVoterServingAsync(id, own, s_firstTimeout, cancellation).ConfigureAwait(false);
         return IsColdStart || _rivals.Exist ? await CheckAsync(id, own, cancellation).ConfigureAwait(false) : [];
     }

@@ -19,7 +19,7 @@ internal readonly record struct ClusterRelation(HostState Own, HostState Other)
     public bool IsSameCluster => Own.ClusterId == Other.ClusterId && !Lineage.Differ(Own.Lineage, Other.Lineage)
         && !(Own.IsForcing && Other.Lineage is null) && !Reversed.WasLeftBehind
         && !(Own.IsFreshRestore && Other.Lineage is { IsComplete: true })
-        && !((Own.Members, Other.Members) is ([var self], [var twin]) && self.Id == twin.Id
+        && !((Own.Members, Other.Members) is ([var self], [var twin]) && self.Id == twin.Id && !Own.IsUnlisted
             && !twin.ClientUrls.Intersect(Own.ClientUrls).Any());
 
     /// <summary>

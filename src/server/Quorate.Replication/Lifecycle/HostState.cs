@@ -42,6 +42,9 @@ internal sealed record HostState(ulong ClusterId, Lineage? Lineage, IReadOnlyLis
     /// <summary>Whether the local member is about to leave its cluster by a forced recovery.</summary>
     public bool IsForcing { get; init; }
 
+    /// <summary>Whether the local member is missing from its own <see cref="Members"/>, as it is after its removal.</summary>
+    public bool IsUnlisted { get; init; }
+
     public bool Serves => HasLeader && !IsStarting;
 
     public bool IsAlone => Members.Count <= 1;

@@ -40,6 +40,17 @@ public sealed class RivalClusterRulesTests
                 RivalClusterRules.Decide(recovered, old, isColdStart: false)));
     }
 
+    [Theory]
+    [InlineData(true, "Retire")]
+    [InlineData(false, "Refuse")]
+    public void A_member_that_was_removed_from_two_is_no_twin_of_the_remaining_one(bool isRemoved, string expected)
+    {
+        HostState other = Serving(7, Lineage.Parse("founded-0-a")!, (1, "a")) with { HasRemovedAsker = isRemoved };
+        HostState own = other with { PeerUrls = ["b"], HasLeader = false, HasRemovedAsker = false, IsUnlisted = isRemoved };
+
+        Assert.Equal(expected, $"{RivalClusterRules.Decide(own, other, isColdStart: true)}");
+    }
+
     private static HostState Serving(ulong cluster, Lineage lineage, params (ulong Id, string Host)[] members) => new(cluster,
         lineage, [.. members.Select(each => new ClusterMember(each.Id, [each.Host], each.Host, [], false))], [members[0].Host])
     {
