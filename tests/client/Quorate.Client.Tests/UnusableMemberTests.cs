@@ -86,12 +86,39 @@ public sealed class UnusableMemberTests
         await using var relay = new Relay(third.Endpoint);
         relay.Hang();
         string[] endpoints = [first.Endpoint, isElecting ? second.Endpoint : first.Endpoint, relay.Endpoint];
-        await using var client = new EtcdClient(BalancingTests.InOrder(endpoints) with { AttemptDelay = TimeSpan.Zero });
+        await using var client = new EtcdClient(
+            BalancingTests.InOrder(endpoints) with { AttemptDelay = TimeSpan.Zero, ConnectTimeout = TimeSpan.FromSeconds(1) });
         Task put = client.PutAsync("k", "v");
         await Eventually.HoldsAsync(() => put.IsCompleted || learner.PutAttempts > 7 || electing.PutAttempts > 7);
         relay.Resume();
         await put;
         Assert.Equal(1, slow.Puts);
+    }
+
+    [Fact]
+    public async Task A_write_does_not_go_to_a_learner_while_the_connection_to_a_voter_is_being_made()
+    {
+        FakeMember learner = new() { IsLearner = true }, slow = new();
+        await using FakeServer first = await learner.StartAsync(), second = await slow.StartAsync();
+        await using var relay = new Relay(second.Endpoint);
+        relay.Hang();
+        await using var client = new EtcdClient(
+            BalancingTests.InOrder(first.Endpoint, relay.Endpoint) with { AttemptDelay = TimeSpan.Zero });
+        Task put = client.PutAsync("k", "v");
+        await Eventually.HoldsAsync(() => learner.HealthChecks > 1);
+        relay.Resume();
+        await put;
+        Assert.Equal((0, 1), (learner.PutAttempts, slow.Puts));
+    }
+
+    [Fact]
+    public async Task A_learner_serves_a_serializable_read_in_time_while_the_voters_are_silent()
+    {
+        await using FakeServer first = await new FakeMember { IsLearner = true }.StartAsync(),
+            second = await new FakeMember { Hangs = true }.StartAsync();
+        await using var client = new EtcdClient(
+            Options(first, second) with { AttemptDelay = TimeSpan.Zero, CallTimeout = TimeSpan.FromSeconds(12) });
+        Assert.Equal(1, (await client.RangeAsync("k", new RangeOptions { IsSerializable = true })).Revision);
     }
 
     [Fact]
@@ -167,6 +194,8 @@ public sealed class UnusableMemberTests
         public bool Hangs { get; init; }
 
         public int Refusals { get; private set; }
+
+        public int HealthChecks { get; private set; }
 
         public int PutAttempts { get; private set; }
 
@@ -247,6 +276,7 @@ public sealed class UnusableMemberTests
         {
             public override async Task<HealthCheckResponse> Check(HealthCheckRequest request, ServerCallContext context)
             {
+                member.HealthChecks++;
                 await member.CheckAsync(context, needsLeader: true);
                 return new HealthCheckResponse();
             }

@@ -148,7 +148,8 @@ internal sealed class EndpointPool : IDisposable
 
         // Wait for a connecting endpoint for at most a quarter of the call's remaining time, so that a call with a short deadline
         // still has time to try the next one.
-        TimeSpan headStart = deadline.Left / 4 is { } share && share < _options.AttemptDelay ? share : _options.AttemptDelay;
+        TimeSpan share = deadline.Left / 4 ?? TimeSpan.MaxValue;
+        TimeSpan headStart = share < _options.AttemptDelay ? share : _options.AttemptDelay;
         while (true)
         {
             Task changed = Volatile.Read(ref _changed).Task;
@@ -163,7 +164,9 @@ internal sealed class EndpointPool : IDisposable
                 return Choose(preferred);
             }
 
-            if (preferred is null && FindLastResort(inTurn, arrival, deadline.RetryPause) is { } degraded)
+            // A new learner may hold a call for seconds before it refuses it, so a member that is still connecting comes first.
+            if (preferred is null && FindLastResort(inTurn, arrival, deadline.RetryPause) is { } degraded
+                && !(degraded.TurnsCallsAway && endpoints.Any(each => each.Trouble is null && each.Age < share)))
             {
                 return degraded;
             }
@@ -191,7 +194,7 @@ internal sealed class EndpointPool : IDisposable
         // Members that turn calls away, such as learners, come last. They will refuse this call too, whereas a member without a
         // leader can serve it after the election.
         Endpoint? degraded = endpoints.Where(each => each.State == EndpointState.Degraded)
-            .MinBy(each => (ErrorTable.Is(each.Trouble ?? "", ErrorTraits.TurnedAway), each.DegradedAt));
+            .MinBy(each => (each.TurnsCallsAway, each.DegradedAt));
         foreach (Endpoint failed in endpoints.Where(each => each.State == EndpointState.Failed))
         {
             if (failed.Age >= pause || (degraded is null && failed.LastCheck <= arrival))
