@@ -19,7 +19,7 @@ public sealed class LeaseProxyTests
     [Fact]
     public async Task A_proxy_that_is_cut_off_ends_renewals_that_require_a_leader_so_that_their_client_tries_another()
     {
-        await using FakeServer member = await FakeServer.StartAsync(new Leases());
+        await using FakeServer member = await FakeServer.StartAsync(new FakeLeases());
         await using var relay = new Relay(member.Endpoint);
         relay.Cut();
 
@@ -32,7 +32,7 @@ public sealed class LeaseProxyTests
     [Fact]
     public async Task The_renewal_of_any_other_client_waits_for_a_member()
     {
-        await using FakeServer member = await FakeServer.StartAsync(new Leases());
+        await using FakeServer member = await FakeServer.StartAsync(new FakeLeases());
         await using Relay relay = new(member.Endpoint), other = new(member.Endpoint);
         relay.Cut();
         other.Cut();
@@ -54,18 +54,6 @@ public sealed class LeaseProxyTests
         await new LeaseProxy(new Upstream(client, accounts), client, cache, new(direct, Supervisor.Default), Supervisor.Default)
             .LeaseKeepAlive(stream, stream, call);
         return stream.Ttl;
-    }
-
-    private sealed class Leases : Lease.LeaseBase
-    {
-        public override async Task LeaseKeepAlive(IAsyncStreamReader<LeaseKeepAliveRequest> requestStream,
-            IServerStreamWriter<LeaseKeepAliveResponse> responseStream, ServerCallContext context)
-        {
-            while (await requestStream.MoveNext())
-            {
-                await responseStream.WriteAsync(new LeaseKeepAliveResponse { ID = requestStream.Current.ID, TTL = 7 });
-            }
-        }
     }
 
     private sealed class OneRenewal : IAsyncStreamReader<LeaseKeepAliveRequest>, IServerStreamWriter<LeaseKeepAliveResponse>

@@ -14,7 +14,7 @@ public sealed class RenewalStreamTests
     [Fact]
     public async Task The_proxy_repeats_a_renewal_whose_write_fails_with_an_error_of_the_HTTP_client()
     {
-        await using FakeServer member = await FakeServer.StartAsync(new Leases());
+        await using FakeServer member = await FakeServer.StartAsync(new FakeLeases());
         await using var client = new EtcdClient(
             new EtcdClientOptions { Endpoints = [member.Endpoint], Interceptors = [new FirstWriteFails()] });
 
@@ -62,7 +62,7 @@ public sealed class RenewalStreamTests
     [InlineData(StatusCode.Unknown, "not a primary lessor")]
     public async Task The_proxy_repeats_a_renewal_when_its_member_loses_the_leader(StatusCode code, string text)
     {
-        await using FakeServer member = await FakeServer.StartAsync(new Leases(new RpcException(new Status(code, text))));
+        await using FakeServer member = await FakeServer.StartAsync(new FakeLeases(new RpcException(new Status(code, text))));
         await using var client = new EtcdClient(member.Endpoint);
 
         Assert.Equal(7, (await new RenewalStream(client, [], Supervisor.Default, _ => { })
@@ -100,23 +100,6 @@ public sealed class RenewalStreamTests
                 {
                     await responseStream.WriteAsync(new LeaseKeepAliveResponse { ID = requestStream.Current.ID, TTL = earlier });
                 }
-            }
-        }
-    }
-
-    private sealed class Leases(RpcException? firstError = null) : Lease.LeaseBase
-    {
-        public override async Task LeaseKeepAlive(IAsyncStreamReader<LeaseKeepAliveRequest> requestStream,
-            IServerStreamWriter<LeaseKeepAliveResponse> responseStream, ServerCallContext context)
-        {
-            while (await requestStream.MoveNext())
-            {
-                if (Interlocked.Exchange(ref firstError, null) is { } error)
-                {
-                    throw error;
-                }
-
-                await responseStream.WriteAsync(new LeaseKeepAliveResponse { ID = requestStream.Current.ID, TTL = 7 });
             }
         }
     }
