@@ -35,6 +35,9 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
     /// <summary>The machines to which <see cref="Balancers"/> lead their next requests instead, one each.</summary>
     public Queue<VirtualMember> Detours { get; } = [];
 
+    /// <summary>The machines that fail their next linearizable read, as Go etcd does when it gets a new leader.</summary>
+    public HashSet<VirtualMember> InterruptedReads { get; } = [];
+
     /// <summary>Whether membership changes take effect but their responses are lost.</summary>
     public bool LosesAnswers { get; set; }
 
@@ -87,6 +90,19 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
         cluster.Wait(_joiners[machine].Settled);
     }
 
+    /// <summary>Starts machines with etcd's flags, and waits until they have agreed on a version.</summary>
+    public void Bootstrap(List<VirtualMember> machines)
+    {
+        machines.ForEach(machine => machine.Start());
+        cluster.Until(() => machines.TrueForAll(machine => machine.Running is { IsReady: true, Cluster.Version: not null }));
+    }
+
+    public void AssertRefused(VirtualMember machine)
+    {
+        BootstrapException refusal = Assert.Throws<BootstrapException>(() => cluster.Wait(Start(machine)));
+        Assert.StartsWith("there are two clusters", refusal.Message, StringComparison.Ordinal);
+    }
+
     public Task<int> Found(VirtualMember machine, int size = 0) =>
         _joiners[machine].FoundAsync(_joiners[machine].Describe().Run, size);
 
@@ -124,6 +140,11 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
             Member member = all.HidesLists ? throw Unreachable() : Reach(endpoint);
             if (isLinearizable)
             {
+                if (all.InterruptedReads.RemoveWhere(machine => machine.Member == member) > 0)
+                {
+                    throw EtcdErrors.LeaderChanged;
+                }
+
                 await member.ReadBarrierAsync(cancellation);
             }
 
