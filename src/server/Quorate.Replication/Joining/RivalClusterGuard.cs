@@ -45,11 +45,8 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
     public async Task<HostState[]> CheckStartAsync(BootstrapResult data, Lineage? lineage, CancellationToken cancellation)
     {
         ulong id = data.Id;
-        HostState own = Describe(data.Cluster.View, lineage) with
-        {
-            IsForcing = options.DefersForcing || data.HasUnappliedRecovery(),
-            IsUnlisted = !data.Cluster.View.Members.ContainsKey(id),
-        };
+        HostState own =
+            Describe(id, data.Cluster.View, lineage) with { IsForcing = options.DefersForcing || data.HasUnappliedRecovery() };
         IsColdStart = own.IsAlone || !await IsVoterServingAsync(id, own, s_firstTimeout, cancellation).ConfigureAwait(false);
         return IsColdStart || _rivals.Exist ? await CheckAsync(id, own, cancellation).ConfigureAwait(false) : [];
     }
@@ -65,7 +62,7 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
         try
         {
             await member.Published.WaitAsync(member.Ending).ConfigureAwait(false);
-            HostState own = Describe(member.Cluster, member.Lineage) with { HasLeader = true };
+            HostState own = Describe(member.Id, member.Cluster, member.Lineage) with { HasLeader = true };
             await CheckAsync(member.Id, own, member.Ending).ConfigureAwait(false);
             member.BeginServing();
             EndpointResult<HostState>[] seen = await LookAsync(own, s_timeout, member.Ending).ConfigureAwait(false);
@@ -80,7 +77,7 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
     /// <summary>Ends a running member if the responses of other hosts require it.</summary>
     public void Enforce(Member member, IEnumerable<EndpointResult<HostState>> seen, bool isColdStart = false)
     {
-        HostState own = Describe(member.Cluster, member.Lineage) with { HasLeader = member.LeaderId != 0 };
+        HostState own = Describe(member.Id, member.Cluster, member.Lineage) with { HasLeader = member.LeaderId != 0 };
         (RivalDecision decision, EndpointResult<HostState> cause) = Decide(own, seen, isColdStart);
         if (decision == RivalDecision.Retire)
         {
@@ -98,12 +95,14 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
             .Select(each => (RivalClusterRules.Decide(own, each.Answer!, isColdStart), each))
             .OrderByDescending(each => each.Item1).FirstOrDefault();
 
-    private HostState Describe(ClusterView view, Lineage? lineage) => new(view.ClusterId, lineage, view.Sorted, options.PeerUrls)
-    {
-        Removed = view.LowestRemoved,
-        ClientUrls = options.ClientUrls,
-        JoinChecksum = options.JoinChecksum,
-    };
+    private HostState Describe(ulong id, ClusterView view, Lineage? lineage) =>
+        new(view.ClusterId, lineage, view.Sorted, options.PeerUrls)
+        {
+            Removed = view.LowestRemoved,
+            ClientUrls = options.ClientUrls,
+            JoinChecksum = options.JoinChecksum,
+            IsUnlisted = !view.Members.ContainsKey(id),
+        };
 
     private async Task<HostState[]> CheckAsync(ulong id, HostState own, CancellationToken cancellation)
     {
