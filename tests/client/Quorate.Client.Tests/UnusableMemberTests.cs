@@ -112,13 +112,30 @@ public sealed class UnusableMemberTests
     }
 
     [Fact]
-    public async Task A_learner_serves_a_serializable_read_in_time_while_the_voters_are_silent()
+    public async Task A_serializable_read_at_a_learner_does_not_wait_for_silent_voters()
     {
         await using FakeServer first = await new FakeMember { IsLearner = true }.StartAsync(),
             second = await new FakeMember { Hangs = true }.StartAsync();
         await using var client = new EtcdClient(
-            Options(first, second) with { AttemptDelay = TimeSpan.Zero, CallTimeout = TimeSpan.FromSeconds(12) });
-        Assert.Equal(1, (await client.RangeAsync("k", new RangeOptions { IsSerializable = true })).Revision);
+            Options(first, second) with { AttemptDelay = TimeSpan.Zero, ConnectTimeout = s_long, CallTimeout = null });
+        Task<RangeResult> read = client.RangeAsync("k", new RangeOptions { IsSerializable = true });
+        await Eventually.HoldsAsync(() => read.IsCompleted);
+        Assert.Equal(1, (await read).Revision);
+    }
+
+    [Fact]
+    public async Task A_read_that_a_new_learner_holds_moves_to_a_voter_once_that_is_connected()
+    {
+        FakeMember learner = new() { IsLearner = true, HoldsReads = true };
+        await using FakeServer first = await learner.StartAsync(), second = await new FakeMember().StartAsync();
+        await using var relay = new Relay(second.Endpoint);
+        relay.Hang();
+        await using var client = new EtcdClient(
+            BalancingTests.InOrder(first.Endpoint, relay.Endpoint) with { AttemptDelay = TimeSpan.Zero });
+        Task<RangeResult> read = client.RangeAsync("k");
+        await Eventually.HoldsAsync(() => learner.HeldReads > 0);
+        relay.Resume();
+        Assert.Equal(1, (await read).Revision);
     }
 
     [Fact]
@@ -193,6 +210,10 @@ public sealed class UnusableMemberTests
 
         public bool Hangs { get; init; }
 
+        public bool HoldsReads { get; init; }
+
+        public int HeldReads { get; private set; }
+
         public int Refusals { get; private set; }
 
         public int HealthChecks { get; private set; }
@@ -222,6 +243,12 @@ public sealed class UnusableMemberTests
 
         public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
         {
+            if (HoldsReads)
+            {
+                HeldReads++;
+                await Task.Delay(Timeout.Infinite, context.CancellationToken);
+            }
+
             await CheckAsync(context, needsLeader: !request.Serializable);
             if (LosesLeaderAtRead)
             {

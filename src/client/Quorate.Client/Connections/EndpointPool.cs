@@ -47,8 +47,9 @@ internal sealed class EndpointPool : IDisposable
     public bool IsDisposed => _disposed.IsCancellationRequested;
 
     /// <summary>Chooses the endpoint for the next call, and waits for one if necessary.</summary>
+    /// <param name="canMove">Whether the call may be abandoned and repeated elsewhere if a member holds it.</param>
     /// <exception cref="RpcException">All endpoints were dialed and have failed, or the deadline has passed.</exception>
-    public ValueTask<Endpoint> NextAsync(Deadline deadline, CancellationToken cancellation)
+    public ValueTask<Endpoint> NextAsync(Deadline deadline, CancellationToken cancellation, bool canMove = false)
     {
         ClusterConnection.ThrowIfDisposed(IsDisposed);
         _book.RefreshIfOld();
@@ -56,7 +57,7 @@ internal sealed class EndpointPool : IDisposable
         Endpoint[] endpoints = _endpoints;
         Endpoint first = endpoints[StartOf(endpoints, turn)];
         return first.State == EndpointState.Ready && first.Address.Priority == endpoints[0].Address.Priority
-            ? new(Choose(first)) : new(WaitAsync(turn, deadline, cancellation));
+            ? new(Choose(first)) : new(WaitAsync(turn, deadline, canMove, cancellation));
     }
 
     /// <summary>
@@ -142,7 +143,7 @@ internal sealed class EndpointPool : IDisposable
 
     private Endpoint Choose(Endpoint endpoint) => _options.Balancing == Balancing.Sticky ? _sticky = endpoint : endpoint;
 
-    private async Task<Endpoint> WaitAsync(uint turn, Deadline deadline, CancellationToken cancellation)
+    private async Task<Endpoint> WaitAsync(uint turn, Deadline deadline, bool canMove, CancellationToken cancellation)
     {
         long arrival = Endpoint.ChecksEnded;
 
@@ -164,9 +165,10 @@ internal sealed class EndpointPool : IDisposable
                 return Choose(preferred);
             }
 
-            // A new learner may hold a call for seconds before it refuses it, so a member that is still connecting comes first.
+            // A new learner may hold a call for seconds before it refuses it. So for a call that would have to stay there, a
+            // member that is still connecting comes first.
             if (preferred is null && FindLastResort(inTurn, arrival, deadline.RetryPause) is { } degraded
-                && !(degraded.TurnsCallsAway && endpoints.Any(each => each.Trouble is null && each.Age < share)))
+                && (canMove || !degraded.TurnsCallsAway || !endpoints.Any(each => each.Trouble is null && each.Age < share)))
             {
                 return degraded;
             }
