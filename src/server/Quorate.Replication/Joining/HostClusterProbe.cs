@@ -37,17 +37,19 @@ internal sealed class HostClusterProbe(JoinSettings settings, HostState own, IJo
             };
 
         bool isRight = !host.Serves || new ClusterRelation(own, host).IsSameCluster
-            || (!await IsMinorityLeftBehindAsync(host, cancellation).ConfigureAwait(false)
+            || (!await IsMinorityLeftBehindAsync(endpoint, host, cancellation).ConfigureAwait(false)
                 && await HasQuorumAsync(endpoint, host, cancellation).ConfigureAwait(false));
         return isRight ? host : host with { HasLeader = false };
     }
 
     /// <summary>
     /// Whether a host without a lineage belongs to the cluster of which this member is the forced recovery, and too few of its
-    /// voters respond for a quorum. A read cannot always show that: etcd 3.4 lists its members without a quorum, and a refused
-    /// certificate says nothing. Mistaking such a survivor for a serving cluster would keep the only working member down.
+    /// voters respond for a quorum. <see cref="HasQuorumAsync"/> cannot always show that: etcd 3.4 lists its members without a
+    /// quorum, and a refused certificate says nothing. Mistaking such a survivor for a serving cluster would keep the only
+    /// working member down. But voters may be silent only to this member, so the count is not believed if none responds at all,
+    /// or if the host serves a read.
     /// </summary>
-    private async Task<bool> IsMinorityLeftBehindAsync(HostState host, CancellationToken cancellation)
+    private async Task<bool> IsMinorityLeftBehindAsync(JoinEndpoint endpoint, HostState host, CancellationToken cancellation)
     {
         if (!(own.IsForcing || own.IsLoneRecovery) || host.Lineage is not null || host.ClusterId != own.ClusterId)
         {
@@ -57,7 +59,23 @@ internal sealed class HostClusterProbe(JoinSettings settings, HostState own, IJo
         ClusterMember[] voters = [.. host.Members.Where(member => !member.IsLearner)];
         RemoteCluster?[] answers = await Task.WhenAll(voters.Select(voter =>
             transport.AskAsync([.. voter.PeerUrls.Except(own.PeerUrls)], cancellation, s_readTimeout))).ConfigureAwait(false);
-        return 2 * answers.Count(told => told?.ClusterId == host.ClusterId) <= voters.Length;
+        int responding = answers.Count(told => told?.ClusterId == host.ClusterId);
+        return responding > 0 && 2 * responding <= voters.Length
+            && !await ServesReadAsync(endpoint, cancellation).ConfigureAwait(false);
+    }
+
+    /// <summary>A denied read counts as served, because Go etcd confirms its quorum before it checks permissions.</summary>
+    private async Task<bool> ServesReadAsync(JoinEndpoint endpoint, CancellationToken cancellation)
+    {
+        try
+        {
+            await network.ReadKeyAsync(endpoint, s_readTimeout, cancellation).ConfigureAwait(false);
+            return true;
+        }
+        catch (EtcdException error)
+        {
+            return error is JoinFlagException { NeedsLogin: true };
+        }
     }
 
     /// <summary>Sends several requests at once, and prefers an outcome that shows a cluster.</summary>

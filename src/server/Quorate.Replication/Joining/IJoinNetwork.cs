@@ -26,6 +26,9 @@ internal interface IJoinNetwork
 
     Task<MemberListing> ListAsync(JoinEndpoint endpoint, bool isLinearizable, TimeSpan timeout, CancellationToken cancellation);
 
+    /// <summary>Reads a key linearizably. Unlike a list of members, that needs a quorum in etcd 3.4 too.</summary>
+    Task ReadKeyAsync(JoinEndpoint endpoint, TimeSpan timeout, CancellationToken cancellation);
+
     Task AddLearnerAsync(JoinEndpoint endpoint, IReadOnlyList<string> peerUrls, CancellationToken cancellation);
 
     Task PromoteAsync(JoinEndpoint endpoint, ulong id, CancellationToken cancellation);

@@ -168,6 +168,12 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         MemberOptions deferred = _options with { DefersForcing = true };
         using var factory = new MemberFactory(deferred, transport);
         BootstrapResult data = await factory.OpenAsync(cancellation).ConfigureAwait(false);
+        if (data.Cluster.View.Removed.Contains(data.Id))
+        {
+            // Forcing refuses such a log whatever the other hosts do, so advice about them would mislead.
+            return;
+        }
+
         await new RivalClusterGuard(settings, deferred, network, transport)
             .CheckStartAsync(data, Lineage.Recovered(data.Lineage.Current, _options.Random), cancellation)
             .ConfigureAwait(false);

@@ -49,6 +49,9 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
         return new MemberListing(endpoint, member.ClusterId, member.Id, member.Cluster.Sorted);
     });
 
+    public Task ReadKeyAsync(JoinEndpoint endpoint, TimeSpan timeout, CancellationToken cancellation) =>
+        ListAsync(endpoint, isLinearizable: true, timeout, cancellation);
+
     public Task AddLearnerAsync(JoinEndpoint endpoint, IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
         ChangeAsync(endpoint, "add", member => member.AddMemberAsync(peerUrls, isLearner: true, CancellationToken.None));
 

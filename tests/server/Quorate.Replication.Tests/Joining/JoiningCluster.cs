@@ -32,6 +32,9 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
     /// <summary>Whether all client ports refuse the certificate with which a member asks for their lists.</summary>
     public bool RefusesCertificates { get; set; }
 
+    /// <summary>Whether members ignore that a list is to be linearizable, as etcd 3.4 does.</summary>
+    public bool ListsWithoutQuorum { get; set; }
+
     /// <summary>The machines to which <see cref="Balancers"/> lead their next requests instead, one each.</summary>
     public Queue<VirtualMember> Detours { get; } = [];
 
@@ -128,8 +131,13 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
         public Task CheckCredentialsAsync(JoinEndpoint endpoint, CancellationToken cancellation) =>
             Task.FromException(new JoinFlagException("user name is empty", "give --join-user"));
 
-        public async Task<MemberListing> ListAsync(JoinEndpoint endpoint, bool isLinearizable, TimeSpan timeout,
-            CancellationToken cancellation)
+        public Task<MemberListing> ListAsync(JoinEndpoint endpoint, bool isLinearizable, TimeSpan timeout,
+            CancellationToken cancellation) => ReadAsync(endpoint, isLinearizable && !all.ListsWithoutQuorum, cancellation);
+
+        public Task ReadKeyAsync(JoinEndpoint endpoint, TimeSpan timeout, CancellationToken cancellation) =>
+            ReadAsync(endpoint, isLinearizable: true, cancellation);
+
+        private async Task<MemberListing> ReadAsync(JoinEndpoint endpoint, bool isLinearizable, CancellationToken cancellation)
         {
             all.Listings++;
             if (all.RefusesCertificates && Find(endpoint)?.Member is not null)

@@ -87,6 +87,50 @@ public sealed class RefusedMemberTests
         Assert.Equal("acknowledged", _cluster.Get(_cluster[0], "k"));
     }
 
+    [Theory]
+    [InlineData(false, 2)]
+    [InlineData(true, 1)]
+    [InlineData(true, 2)]
+    public void A_forgotten_force_flag_is_refused_by_a_serving_quorum_whose_peer_ports_it_cannot_reach(bool besideGo, int cutOff)
+    {
+        _joining.Bootstrap(_cluster.Machines);
+        _cluster.Machines[1..].ForEach(machine => machine.ImitatesGo = machine.HidesLineage = besideGo);
+        _cluster[0].Stop();
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+        _cluster.Put(_cluster[1], "k", "acknowledged");
+        _cluster.Machines[^cutOff..].ForEach(machine => machine.IgnoresQuestions = true);
+        _cluster[0].Adjust = options => options with { ForceNewCluster = true };
+        _joining.AssertRefused(_cluster[0]);
+
+        _cluster.Machines.ForEach(machine => machine.IgnoresQuestions = false);
+        _cluster[0].Adjust = options => options;
+        _joining.Join(_cluster[0]);
+
+        Assert.Equal("acknowledged", _cluster.Get(_cluster[0], "k"));
+    }
+
+    [Fact]
+    public void A_removed_member_with_the_force_flag_is_told_that_its_log_cannot_be_continued()
+    {
+        _joining.Bootstrap(_cluster.Machines);
+        VirtualMember leader = _cluster.Machines.First(machine => machine.Running.Id == machine.Running.LeaderId);
+        List<VirtualMember> followers = _cluster.Machines.FindAll(machine => machine != leader);
+        foreach (VirtualMember follower in followers)
+        {
+            _cluster.RunFor(TimeSpan.FromSeconds(10));
+            _cluster.Wait(leader.Running.RemoveMemberAsync(follower.Running.Id, CancellationToken.None));
+            _cluster.Until(() => follower.Running.Stopped.IsCompleted);
+            follower.Forget();
+        }
+
+        VirtualMember removed = followers[^1];
+        removed.Adjust = options => options with { ForceNewCluster = true };
+
+        BootstrapException error = Assert.Throws<BootstrapException>(() => _cluster.Wait(_joining.Start(removed)));
+
+        Assert.StartsWith("--force-new-cluster cannot continue a log", error.Message, StringComparison.Ordinal);
+    }
+
     [Fact]
     public void Behind_a_load_balancer_a_refused_restore_waits_for_the_voters_and_not_for_any_empty_host()
     {
@@ -236,7 +280,7 @@ public sealed class RefusedMemberTests
         RecoverBesideGo();
         _cluster[1].Start();
         _cluster[0].Adjust = options => options with { ForceNewCluster = keepsFlag };
-        _joining.RefusesCertificates = refusesCertificates;
+        (_joining.RefusesCertificates, _joining.ListsWithoutQuorum) = (refusesCertificates, true);
 
         _joining.Join(_cluster[0]);
 

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
+using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
@@ -160,6 +161,11 @@ internal sealed class JoinNetwork : IJoinNetwork
                 new ClusterMember(member.ID, [.. member.PeerURLs], member.Name, [.. member.ClientURLs], member.IsLearner))])
             : throw new EtcdException(StatusCode.Unavailable, "the response has no cluster id; is it from a proxy?");
     }
+
+    public Task ReadKeyAsync(JoinEndpoint endpoint, TimeSpan timeout, CancellationToken cancellation) =>
+        InvokeAsync(endpoint, (calls, options) => new KV.KVClient(calls)
+            .RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("health"), CountOnly = true }, options),
+            timeout, cancellation);
 
     public Task AddLearnerAsync(JoinEndpoint endpoint, IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
         CallAsync(endpoint, (cluster, options) =>
