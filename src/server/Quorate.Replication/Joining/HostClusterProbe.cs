@@ -46,8 +46,8 @@ internal sealed class HostClusterProbe(JoinSettings settings, HostState own, IJo
     /// Whether a host without a lineage belongs to the cluster of which this member is the forced recovery, and too few of its
     /// voters respond for a quorum. <see cref="HasQuorumAsync"/> cannot always show that: etcd 3.4 lists its members without a
     /// quorum, and a refused certificate says nothing. Mistaking such a survivor for a serving cluster would keep the only
-    /// working member down. But voters may be silent only to this member, so the count is not believed if none responds at all,
-    /// or if the host serves a read.
+    /// working member down. But voters may be silent only to this member, so the count is not believed if the host serves a
+    /// read. If no voter responds at all, that read must time out.
     /// </summary>
     private async Task<bool> IsMinorityLeftBehindAsync(JoinEndpoint endpoint, HostState host, CancellationToken cancellation)
     {
@@ -60,21 +60,33 @@ internal sealed class HostClusterProbe(JoinSettings settings, HostState own, IJo
         RemoteCluster?[] answers = await Task.WhenAll(voters.Select(voter =>
             transport.AskAsync([.. voter.PeerUrls.Except(own.PeerUrls)], cancellation, s_readTimeout))).ConfigureAwait(false);
         int responding = answers.Count(told => told?.ClusterId == host.ClusterId);
-        return responding > 0 && 2 * responding <= voters.Length
-            && !await ServesReadAsync(endpoint, cancellation).ConfigureAwait(false);
+        if (2 * responding > voters.Length)
+        {
+            return false;
+        }
+
+        EtcdException? error = await TryReadKeyAsync(endpoint, cancellation).ConfigureAwait(false);
+        if (error is { Code: not StatusCode.DeadlineExceeded } and not JoinFlagException)
+        {
+            // Go etcd fails a read when it gets a new leader.
+            error = await TryReadKeyAsync(endpoint, cancellation).ConfigureAwait(false);
+        }
+
+        // A denied read counts as served, because Go etcd confirms its quorum before it checks permissions.
+        return error is not (null or JoinFlagException { NeedsLogin: true })
+            && (error.Code == StatusCode.DeadlineExceeded || responding > 0);
     }
 
-    /// <summary>A denied read counts as served, because Go etcd confirms its quorum before it checks permissions.</summary>
-    private async Task<bool> ServesReadAsync(JoinEndpoint endpoint, CancellationToken cancellation)
+    private async Task<EtcdException?> TryReadKeyAsync(JoinEndpoint endpoint, CancellationToken cancellation)
     {
         try
         {
             await network.ReadKeyAsync(endpoint, s_readTimeout, cancellation).ConfigureAwait(false);
-            return true;
+            return null;
         }
         catch (EtcdException error)
         {
-            return error is JoinFlagException { NeedsLogin: true };
+            return error;
         }
     }
 

@@ -134,8 +134,18 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
         public Task<MemberListing> ListAsync(JoinEndpoint endpoint, bool isLinearizable, TimeSpan timeout,
             CancellationToken cancellation) => ReadAsync(endpoint, isLinearizable && !all.ListsWithoutQuorum, cancellation);
 
-        public Task ReadKeyAsync(JoinEndpoint endpoint, TimeSpan timeout, CancellationToken cancellation) =>
-            ReadAsync(endpoint, isLinearizable: true, cancellation);
+        public async Task ReadKeyAsync(JoinEndpoint endpoint, TimeSpan timeout, CancellationToken cancellation)
+        {
+            using var limit = new CancellationTokenSource(timeout, all.Virtual.Time);
+            try
+            {
+                await ReadAsync(endpoint, isLinearizable: true, limit.Token).ConfigureAwait(false);
+            }
+            catch (OperationCanceledException)
+            {
+                throw new EtcdException(StatusCode.DeadlineExceeded, "no response");
+            }
+        }
 
         private async Task<MemberListing> ReadAsync(JoinEndpoint endpoint, bool isLinearizable, CancellationToken cancellation)
         {

@@ -69,14 +69,17 @@ public sealed class RefusedMemberTests
         Assert.Equal("acknowledged", _cluster.Get(_cluster[0], "k"));
     }
 
-    [Fact]
-    public void A_forgotten_force_flag_is_refused_although_an_election_of_the_Go_voters_fails_the_first_read()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_forgotten_force_flag_is_refused_although_an_election_of_the_Go_voters_fails_the_first_read(bool isOneCutOff)
     {
         _joining.Bootstrap(_cluster.Machines);
         _cluster.Machines[1..].ForEach(machine => machine.ImitatesGo = machine.HidesLineage = true);
         _cluster[0].Stop();
         _cluster.RunFor(TimeSpan.FromSeconds(5));
         _joining.InterruptedReads.UnionWith(_cluster.Machines[1..]);
+        _cluster[2].IgnoresQuestions = isOneCutOff;
         _cluster[0].Adjust = options => options with { ForceNewCluster = true };
         _joining.AssertRefused(_cluster[0]);
         _cluster.Put(_cluster[1], "k", "acknowledged");
@@ -280,7 +283,24 @@ public sealed class RefusedMemberTests
         RecoverBesideGo();
         _cluster[1].Start();
         _cluster[0].Adjust = options => options with { ForceNewCluster = keepsFlag };
-        (_joining.RefusesCertificates, _joining.ListsWithoutQuorum) = (refusesCertificates, true);
+        _joining.RefusesCertificates = refusesCertificates;
+
+        _joining.Join(_cluster[0]);
+
+        Assert.True(_cluster[0].Running is { IsReady: true, Lineage.IsRebuilt: true });
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_recovery_starts_beside_a_survivor_that_lists_its_members_without_a_quorum(bool isPeerPortBlocked)
+    {
+        _joining.Bootstrap(_cluster.Machines);
+        _cluster[1].ImitatesGo = _cluster[1].HidesLineage = _joining.ListsWithoutQuorum = true;
+        _cluster[1].IgnoresQuestions = isPeerPortBlocked;
+        _cluster[0].Crash();
+        _cluster[2].Crash();
+        _cluster[0].Adjust = options => options with { ForceNewCluster = true };
 
         _joining.Join(_cluster[0]);
 
