@@ -144,7 +144,15 @@ public sealed partial class RaftNode
             return;
         }
 
-        if (!waitsForDisk && ++_electionElapsed >= StretchedTimeout && IsPromotable)
+        if (waitsForDisk || ++_electionElapsed < StretchedTimeout)
+        {
+            return;
+        }
+
+        // Every member gives up on a silent leader, also one that cannot campaign, such as a learner. Its clients rely on that to
+        // move elsewhere. Forgetting a leader is always safe, and the leader's next message undoes it.
+        _leader = 0;
+        if (IsPromotable)
         {
             _electionElapsed = 0;
             _abandonedTerm = Role == RaftRole.Candidate ? _term : _abandonedTerm;
