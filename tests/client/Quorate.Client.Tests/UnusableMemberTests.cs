@@ -86,56 +86,12 @@ public sealed class UnusableMemberTests
         await using var relay = new Relay(third.Endpoint);
         relay.Hang();
         string[] endpoints = [first.Endpoint, isElecting ? second.Endpoint : first.Endpoint, relay.Endpoint];
-        await using var client = new EtcdClient(
-            BalancingTests.InOrder(endpoints) with { AttemptDelay = TimeSpan.Zero, ConnectTimeout = TimeSpan.FromSeconds(1) });
+        await using var client = new EtcdClient(BalancingTests.InOrder(endpoints) with { AttemptDelay = TimeSpan.Zero });
         Task put = client.PutAsync("k", "v");
         await Eventually.HoldsAsync(() => put.IsCompleted || learner.PutAttempts > 7 || electing.PutAttempts > 7);
         relay.Resume();
         await put;
         Assert.Equal(1, slow.Puts);
-    }
-
-    [Fact]
-    public async Task A_write_does_not_go_to_a_learner_while_the_connection_to_a_voter_is_being_made()
-    {
-        FakeMember learner = new() { IsLearner = true }, slow = new();
-        await using FakeServer first = await learner.StartAsync(), second = await slow.StartAsync();
-        await using var relay = new Relay(second.Endpoint);
-        relay.Hang();
-        await using var client = new EtcdClient(
-            BalancingTests.InOrder(first.Endpoint, relay.Endpoint) with { AttemptDelay = TimeSpan.Zero });
-        Task put = client.PutAsync("k", "v");
-        await Eventually.HoldsAsync(() => learner.HealthChecks > 1);
-        relay.Resume();
-        await put;
-        Assert.Equal((0, 1), (learner.PutAttempts, slow.Puts));
-    }
-
-    [Fact]
-    public async Task A_serializable_read_at_a_learner_does_not_wait_for_silent_voters()
-    {
-        await using FakeServer first = await new FakeMember { IsLearner = true }.StartAsync(),
-            second = await new FakeMember { Hangs = true }.StartAsync();
-        await using var client = new EtcdClient(
-            Options(first, second) with { AttemptDelay = TimeSpan.Zero, ConnectTimeout = s_long, CallTimeout = null });
-        Task<RangeResult> read = client.RangeAsync("k", new RangeOptions { IsSerializable = true });
-        await Eventually.HoldsAsync(() => read.IsCompleted);
-        Assert.Equal(1, (await read).Revision);
-    }
-
-    [Fact]
-    public async Task A_read_that_a_new_learner_holds_moves_to_a_voter_once_that_is_connected()
-    {
-        FakeMember learner = new() { IsLearner = true, HoldsReads = true };
-        await using FakeServer first = await learner.StartAsync(), second = await new FakeMember().StartAsync();
-        await using var relay = new Relay(second.Endpoint);
-        relay.Hang();
-        await using var client = new EtcdClient(
-            BalancingTests.InOrder(first.Endpoint, relay.Endpoint) with { AttemptDelay = TimeSpan.Zero });
-        Task<RangeResult> read = client.RangeAsync("k");
-        await Eventually.HoldsAsync(() => learner.HeldReads > 0);
-        relay.Resume();
-        Assert.Equal(1, (await read).Revision);
     }
 
     [Fact]
@@ -210,13 +166,7 @@ public sealed class UnusableMemberTests
 
         public bool Hangs { get; init; }
 
-        public bool HoldsReads { get; init; }
-
-        public int HeldReads { get; private set; }
-
         public int Refusals { get; private set; }
-
-        public int HealthChecks { get; private set; }
 
         public int PutAttempts { get; private set; }
 
@@ -243,12 +193,6 @@ public sealed class UnusableMemberTests
 
         public override async Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
         {
-            if (HoldsReads)
-            {
-                HeldReads++;
-                await Task.Delay(Timeout.Infinite, context.CancellationToken);
-            }
-
             await CheckAsync(context, needsLeader: !request.Serializable);
             if (LosesLeaderAtRead)
             {
@@ -303,7 +247,6 @@ public sealed class UnusableMemberTests
         {
             public override async Task<HealthCheckResponse> Check(HealthCheckRequest request, ServerCallContext context)
             {
-                member.HealthChecks++;
                 await member.CheckAsync(context, needsLeader: true);
                 return new HealthCheckResponse();
             }

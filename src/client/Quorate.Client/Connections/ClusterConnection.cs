@@ -328,7 +328,7 @@ internal class ClusterConnection : IAsyncDisposable
                     token = Volatile.Read(ref _token);
                 }
 
-                endpoint = await Endpoints.NextAsync(deadline, cancellation, canMove: isRead).ConfigureAwait(false);
+                endpoint = await Endpoints.NextAsync(deadline, cancellation).ConfigureAwait(false);
                 MemberConnection connection = endpoint.Connection;
                 if (!connection.TryHold())
                 {
@@ -407,9 +407,9 @@ internal class ClusterConnection : IAsyncDisposable
 
     /// <summary>
     /// Waits for a response that is late, and meanwhile checks the health of the endpoint. A read is abandoned, so that it can be
-    /// retried elsewhere, if the member is silent, has lost its leader, or is a learner while a voter is ready. The check is
-    /// repeated for reads, because a member needs some time to notice that loss. A write keeps waiting until its deadline,
-    /// because it may still succeed at this member and must not be repeated.
+    /// retried elsewhere, if the member is silent or has lost its leader. The check is repeated for reads, because a member needs
+    /// some time to notice that loss. A write keeps waiting until its deadline, because it may still succeed at this member and
+    /// must not be repeated.
     /// </summary>
     private async Task<T> AwaitLateAsync<T>(AsyncUnaryCall<T> call, Endpoint endpoint, MemberConnection connection, bool isRead,
         bool asksForLeader, Deadline deadline)
@@ -429,8 +429,6 @@ internal class ClusterConnection : IAsyncDisposable
                 true when connection.IsSilent => connection.Silence().ToCallError(),
                 true when asksForLeader && endpoint.LacksLeader =>
                     new(new Status(StatusCode.Unavailable, EtcdErrors.NoLeader.Message)),
-                true when asksForLeader && endpoint is { Trouble: { } refusal, TurnsCallsAway: true } && Endpoints.HasReady =>
-                    new(new Status(StatusCode.Unavailable, refusal)),
                 _ => null,
             };
             if (departure is not null && !response.IsCompleted)

@@ -75,8 +75,6 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
 
     public bool LacksLeader => Trouble is { } trouble && ErrorTable.KindOf(trouble) == EtcdErrorKind.NoLeader;
 
-    public bool TurnsCallsAway => Trouble is { } trouble && ErrorTable.Is(trouble, ErrorTraits.TurnedAway);
-
     /// <summary>
     /// Whether the cluster cannot be reached through this endpoint, because the connection has failed or the member has no
     /// leader. That takes two failures in a row, because a single one may only mean that the connection has to be reopened.

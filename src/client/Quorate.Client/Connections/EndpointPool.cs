@@ -47,9 +47,8 @@ internal sealed class EndpointPool : IDisposable
     public bool IsDisposed => _disposed.IsCancellationRequested;
 
     /// <summary>Chooses the endpoint for the next call, and waits for one if necessary.</summary>
-    /// <param name="canMove">Whether the call may be abandoned and repeated elsewhere if a member holds it.</param>
     /// <exception cref="RpcException">All endpoints were dialed and have failed, or the deadline has passed.</exception>
-    public ValueTask<Endpoint> NextAsync(Deadline deadline, CancellationToken cancellation, bool canMove = false)
+    public ValueTask<Endpoint> NextAsync(Deadline deadline, CancellationToken cancellation)
     {
         ClusterConnection.ThrowIfDisposed(IsDisposed);
         _book.RefreshIfOld();
@@ -57,7 +56,7 @@ internal sealed class EndpointPool : IDisposable
         Endpoint[] endpoints = _endpoints;
         Endpoint first = endpoints[StartOf(endpoints, turn)];
         return first.State == EndpointState.Ready && first.Address.Priority == endpoints[0].Address.Priority
-            ? new(Choose(first)) : new(WaitAsync(turn, deadline, canMove, cancellation));
+            ? new(Choose(first)) : new(WaitAsync(turn, deadline, cancellation));
     }
 
     /// <summary>
@@ -143,14 +142,13 @@ internal sealed class EndpointPool : IDisposable
 
     private Endpoint Choose(Endpoint endpoint) => _options.Balancing == Balancing.Sticky ? _sticky = endpoint : endpoint;
 
-    private async Task<Endpoint> WaitAsync(uint turn, Deadline deadline, bool canMove, CancellationToken cancellation)
+    private async Task<Endpoint> WaitAsync(uint turn, Deadline deadline, CancellationToken cancellation)
     {
         long arrival = Endpoint.ChecksEnded;
 
         // Wait for a connecting endpoint for at most a quarter of the call's remaining time, so that a call with a short deadline
         // still has time to try the next one.
-        TimeSpan share = deadline.Left / 4 ?? TimeSpan.MaxValue;
-        TimeSpan headStart = share < _options.AttemptDelay ? share : _options.AttemptDelay;
+        TimeSpan headStart = deadline.Left / 4 is { } share && share < _options.AttemptDelay ? share : _options.AttemptDelay;
         while (true)
         {
             Task changed = Volatile.Read(ref _changed).Task;
@@ -165,10 +163,7 @@ internal sealed class EndpointPool : IDisposable
                 return Choose(preferred);
             }
 
-            // A new learner may hold a call for seconds before it refuses it. So for a call that would have to stay there, a
-            // member that is still connecting comes first.
-            if (preferred is null && FindLastResort(inTurn, arrival, deadline.RetryPause) is { } degraded
-                && (canMove || !degraded.TurnsCallsAway || !endpoints.Any(each => each.Trouble is null && each.Age < share)))
+            if (preferred is null && FindLastResort(inTurn, arrival, deadline.RetryPause) is { } degraded)
             {
                 return degraded;
             }
@@ -196,7 +191,7 @@ internal sealed class EndpointPool : IDisposable
         // Members that turn calls away, such as learners, come last. They will refuse this call too, whereas a member without a
         // leader can serve it after the election.
         Endpoint? degraded = endpoints.Where(each => each.State == EndpointState.Degraded)
-            .MinBy(each => (each.TurnsCallsAway, each.DegradedAt));
+            .MinBy(each => (ErrorTable.Is(each.Trouble ?? "", ErrorTraits.TurnedAway), each.DegradedAt));
         foreach (Endpoint failed in endpoints.Where(each => each.State == EndpointState.Failed))
         {
             if (failed.Age >= pause || (degraded is null && failed.LastCheck <= arrival))
