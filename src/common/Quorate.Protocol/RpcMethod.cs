@@ -12,7 +12,7 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Rig
     /// <summary>All methods, by their full names.</summary>
     public static readonly IReadOnlyDictionary<string, RpcMethod> All = new RpcMethod[]
     {
-        new("/etcdserverpb.KV/Range", RpcEffect.Read, RpcRight.PerRequest, "/v3/kv/range") { OnLearners = true },
+        new("/etcdserverpb.KV/Range", RpcEffect.Read, RpcRight.PerRequest, "/v3/kv/range"),
         new("/etcdserverpb.KV/RangeStream", RpcEffect.Read, RpcRight.PerRequest),
         new("/etcdserverpb.KV/Put", RpcEffect.Write, RpcRight.PerRequest, "/v3/kv/put"),
         new("/etcdserverpb.KV/DeleteRange", RpcEffect.Write, RpcRight.PerRequest, "/v3/kv/deleterange"),
@@ -34,18 +34,11 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Rig
         new("/etcdserverpb.Cluster/MemberList", RpcEffect.Read, RpcRight.Login, "/v3/cluster/member/list") { Inspects = true },
         new("/etcdserverpb.Cluster/MemberPromote", RpcEffect.Admin, RpcRight.Root, "/v3/cluster/member/promote"),
         new("/etcdserverpb.Maintenance/Alarm", RpcEffect.Admin, RpcRight.Login, "/v3/maintenance/alarm"),
-        new("/etcdserverpb.Maintenance/Status", RpcEffect.Read, RpcRight.Login, "/v3/maintenance/status")
-        {
-            OnLearners = true,
-            Inspects = true,
-        },
+        new("/etcdserverpb.Maintenance/Status", RpcEffect.Read, RpcRight.Login, "/v3/maintenance/status") { Inspects = true },
         new("/etcdserverpb.Maintenance/Defragment", RpcEffect.Admin, RpcRight.Root, "/v3/maintenance/defragment"),
         new("/etcdserverpb.Maintenance/Hash", RpcEffect.Read, RpcRight.Root, "/v3/maintenance/hash"),
         new("/etcdserverpb.Maintenance/HashKV", RpcEffect.Read, RpcRight.Root, "/v3/maintenance/hashkv") { Inspects = true },
-        new("/etcdserverpb.Maintenance/Snapshot", RpcEffect.Copy, RpcRight.Root, "/v3/maintenance/snapshot")
-        {
-            OnLearners = true,
-        },
+        new("/etcdserverpb.Maintenance/Snapshot", RpcEffect.Copy, RpcRight.Root, "/v3/maintenance/snapshot"),
         new("/etcdserverpb.Maintenance/MoveLeader", RpcEffect.Admin, RpcRight.Root, "/v3/maintenance/transfer-leadership"),
         new("/etcdserverpb.Maintenance/Downgrade", RpcEffect.Admin, RpcRight.Root, "/v3/maintenance/downgrade"),
         new("/etcdserverpb.Auth/AuthEnable", RpcEffect.Admin, RpcRight.PerRequest, "/v3/auth/enable"),
@@ -78,15 +71,15 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Rig
             IsLongLivedStream = true,
         },
         new("/v3electionpb.Election/Resign", RpcEffect.Write, RpcRight.PerRequest, "/v3/election/resign"),
-        new("/quoratepb.Calls/CallList", RpcEffect.Read, RpcRight.User, "/v3/calls/list") { OnLearners = true, Inspects = true },
-        new("/quoratepb.Calls/CallLoad", RpcEffect.Read, RpcRight.User, "/v3/calls/load") { OnLearners = true, Inspects = true },
-        new("/quoratepb.Calls/LockList", RpcEffect.Read, RpcRight.User, "/v3/calls/locks") { OnLearners = true },
-        new("/quoratepb.Documents/DocumentGet", RpcEffect.Read, RpcRight.PerRequest) { OnLearners = true, Inspects = true },
-        new("/quoratepb.Space/SpaceUsage", RpcEffect.Read, RpcRight.User, "/v3/space/usage") { OnLearners = true },
+        new("/quoratepb.Calls/CallList", RpcEffect.Read, RpcRight.User, "/v3/calls/list") { Inspects = true },
+        new("/quoratepb.Calls/CallLoad", RpcEffect.Read, RpcRight.User, "/v3/calls/load") { Inspects = true },
+        new("/quoratepb.Calls/LockList", RpcEffect.Read, RpcRight.User, "/v3/calls/locks"),
+        new("/quoratepb.Documents/DocumentGet", RpcEffect.Read, RpcRight.PerRequest) { Inspects = true },
+        new("/quoratepb.Space/SpaceUsage", RpcEffect.Read, RpcRight.User, "/v3/space/usage"),
         new("/quoratepb.Limits/LimitSet", RpcEffect.Admin, RpcRight.Root, "/v3/limit/set") { CatchesUp = true },
         new("/quoratepb.Limits/LimitDelete", RpcEffect.Admin, RpcRight.Root, "/v3/limit/delete") { CatchesUp = true },
         new("/quoratepb.Limits/LimitList", RpcEffect.Read, RpcRight.User, "/v3/limit/list") { CatchesUp = true },
-        new("/quoratepb.Contacts/ContactList", RpcEffect.Read, RpcRight.Login) { OnLearners = true },
+        new("/quoratepb.Contacts/ContactList", RpcEffect.Read, RpcRight.Login),
 
         // SpareOffer counts as a read, so that it is not audited: spares (standby processes that can replace a voter) call it
         // every few seconds, and the changes of membership that follow from it are recorded by themselves.
@@ -106,9 +99,6 @@ internal sealed record RpcMethod(string FullName, RpcEffect Effect, RpcRight Rig
         RpcReflection.Descriptor, Locks.LockReflection.Descriptor, Elections.ElectionReflection.Descriptor,
         Tenants.LimitsReflection.Descriptor, Observing.CallsReflection.Descriptor, SpaceUse.SpaceReflection.Descriptor,
     ];
-
-    /// <summary>Whether a learner serves the method. For Range, a learner serves only serializable requests.</summary>
-    public bool OnLearners { get; private init; }
 
     /// <summary>
     /// Whether operators use the method to inspect a member. A member whose data has diverged serves only these methods.

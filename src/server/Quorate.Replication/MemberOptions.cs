@@ -1,6 +1,7 @@
 using System.ComponentModel;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
+using Quorate.Replication;
 using Quorate.Replication.Health;
 using Quorate.Replication.Membership;
 using Quorate.Server.Logging;
@@ -63,6 +64,9 @@ public sealed partial record MemberOptions
     /// client URLs.
     /// </summary>
     internal bool AwaitsAdmission { get; init; }
+
+    /// <summary>Null if the member has no sockets.</summary>
+    internal IClientPorts? ClientPorts { get; init; }
 
     /// <summary>The value of --zone; empty for none.</summary>
     internal string Zone { get; init; } = "";

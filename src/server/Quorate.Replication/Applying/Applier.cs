@@ -431,7 +431,7 @@ internal sealed class Applier : Worker
 
     /// <summary>
     /// Returns an error if an applied request has exceeded the quota, and has the NOSPACE alarm raised. As in etcd, the write
-    /// stays applied although its caller gets the error (spec 03 §5.2).
+    /// stays applied although its caller gets the error (spec 03 §5.2). A learner's quota does not count.
     /// </summary>
     private EtcdException? CheckQuota(InternalRaftRequest request)
     {
@@ -441,7 +441,8 @@ internal sealed class Applier : Worker
         }
 
         long cost = Quota.CostOf(request);
-        if (cost == 0 || _backend.QuotaSize + cost < _quota)
+        if (cost == 0 || _backend.QuotaSize + cost < _quota
+            || _cluster.View.Members.GetValueOrDefault(_memberId) is { IsLearner: true })
         {
             return null;
         }

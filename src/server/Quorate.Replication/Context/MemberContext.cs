@@ -47,9 +47,6 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
     /// <summary>Returns this member's report about itself, without its stalls.</summary>
     public Func<ContactListResponse> Report { get; set; } = () => new();
 
-    /// <summary>Null until a server serves this member's clients.</summary>
-    public IClientPorts? ClientPorts { get; set; }
-
     public PeerReports PeerReports { get; } = new();
 
     public PeerSilenceTimer Silence => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;

@@ -42,8 +42,8 @@ internal static class PeerMemberQueries
 
     /// <summary>
     /// Asks the connected voters for their free disk space. Returns the number of bytes that still fit on each disk of the quorum
-    /// with the most space among this member and those that have answered, or on each of these disks if they are fewer than a
-    /// quorum. A peer that is not low on space counts as having <see cref="long.MaxValue"/>.
+    /// with the most space among the voters that have answered, this member included if it votes, or on each of these disks if
+    /// they are fewer than a quorum. A peer that is not low on space counts as having <see cref="long.MaxValue"/>.
     /// </summary>
     /// <param name="enough">Once a quorum has this many bytes free on each disk, the other voters are not waited for.</param>
     public static async Task<long> SpareOfQuorumAsync(this MemberContext local, long enough = long.MaxValue)
@@ -51,7 +51,7 @@ internal static class PeerMemberQueries
         ClusterMember[] voters = local.Cluster.Voters;
         List<Task<PeerAnswer>> asked = [.. voters.Where(each => each.Id != local.Id && local.IsConnected(each.Id))
             .Select(peer => local.AskAsync(peer, local.Ending))];
-        List<long> spare = [local.IsLearner ? 0 : local.Disk.Spare];
+        List<long> spare = local.IsLearner ? [] : [local.Disk.Spare];
         while (asked.Count > 0 && spare.Count(bytes => bytes >= enough) < Majority.Of(voters.Length))
         {
             if (await asked.TakeFirstAsync().ConfigureAwait(false) is { Cluster: { } told })
@@ -60,7 +60,7 @@ internal static class PeerMemberQueries
             }
         }
 
-        return spare.OrderDescending().Take(Majority.Of(voters.Length)).Last();
+        return spare.OrderDescending().Take(Majority.Of(voters.Length)).LastOrDefault();
     }
 
     /// <summary>Waits until one of the tasks has completed, removes it from the list, and returns its result.</summary>

@@ -45,4 +45,7 @@ internal sealed record JoinSettings(IReadOnlyList<string> Urls)
     /// from earlier starts.
     /// </summary>
     public HostDrainState? Run { get; init; }
+
+    /// <summary>Null if the member has no sockets.</summary>
+    public IWaitingPorts? Ports { get; init; }
 }

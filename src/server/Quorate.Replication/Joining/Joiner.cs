@@ -49,12 +49,6 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     public ulong SpentId { get; init; }
 
     /// <summary>
-    /// Called before each attempt to join while the member has no data, with true if the member has --voters and has found its
-    /// cluster, so that it may have to wait as a spare.
-    /// </summary>
-    public Func<bool, Task> StandBy { get; set; } = _ => Task.CompletedTask;
-
-    /// <summary>
     /// Once <see cref="StartAsync"/> has returned, this completes when the cluster lists the member with its current peer URLs
     /// and its intended role, or when the member has ended.
     /// </summary>
@@ -75,6 +69,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             return _options;
         }
 
+        await AnswerProbesAsync(isSpare: false).ConfigureAwait(false);
         EmptyDirectoryWatcher directory = settings.EmptyDirectoryWatcher
             ?? new EmptyDirectoryWatcher(_options.Files, _options.DataDirectory, _options.LogDirectory, _options.Time);
         directory.CheckLeftovers(new Bootstrap(_options, transport, _log).CheckEmpty);
@@ -98,10 +93,15 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             HostState[] others = await gate.CheckStartAsync(data, data.Lineage.Current, cancellation).ConfigureAwait(false);
             Version version = await PrepareRestartAsync(data.Id, data.Cluster.View, others, cancellation).ConfigureAwait(false);
             factory.Options = factory.Options with { CompatVersion = version, AwaitsAdmission = gate.IsColdStart };
+            if (data.Cluster.View.Members.GetValueOrDefault(data.Id) is null or { IsLearner: true, HasPublished: false })
+            {
+                // The first copy of the data was interrupted. It may take any time, so probes must not wait for it.
+                await AnswerProbesAsync(IsSpare(_options, data.Id)).ConfigureAwait(false);
+            }
         }
 
         Member member = await Member.StartAsync(factory, identified, cancellation).ConfigureAwait(false);
-        _obstacle = member.IsLearner ? "already has data, and serves clients once it is promoted" : _obstacle;
+        _obstacle = member.IsLearner ? "already has data, and serves clients once it has caught up" : _obstacle;
         Supervisor tasks = member.Options.Supervisor;
         Task admitted =
             gate.IsColdStart ? tasks.RunAsync("admission", () => gate.AdmitAsync(member), member.Ending) : Task.CompletedTask;
@@ -114,7 +114,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     /// Whether a member joined as a spare, and has not finished joining. The file <c>member/spare</c> holds its id until
     /// <see cref="PostJoinReconciler"/> sees it in its intended role.
     /// </summary>
-    public static bool IsSpare(Member member) => member.Options.CanBeSpare && SpareLearnerData.In(member.Options).IsOf(member.Id);
+    public static bool IsSpare(MemberOptions member, ulong id) => member.CanBeSpare && SpareLearnerData.In(member).IsOf(id);
 
     /// <summary>Whether a member's failure shows that an earlier member with its id had data which it lacks.</summary>
     internal static bool ShowsSpentId(Exception? failure) =>
@@ -179,6 +179,8 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             .ConfigureAwait(false);
     }
 
+    private Task AnswerProbesAsync(bool isSpare) => settings.Ports?.WaitAsync(this, isSpare) ?? Task.CompletedTask;
+
     private void RecordVersion(Version version) =>
         _options.Record.Joined.Write(version.ToString(2), $"{_options.Random.NextInt64():x16}");
 
@@ -233,7 +235,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         // A voter that has lost its disk stays reachable while there is no quorum, so that status can ask why it is missing.
         bool isMissed = _stuck is { MayLackQuorum: true }
             && answers.Exists(answer => answer.Members.Any(each => !each.IsLearner && each.IsAtAnyOf(_options.PeerUrls)));
-        await StandBy(_options.CanBeSpare && hasCluster && !isMissed).ConfigureAwait(false);
+        await AnswerProbesAsync(_options.CanBeSpare && hasCluster && !isMissed).ConfigureAwait(false);
         if (answers.Count > 0)
         {
             SetState($"is joining cluster {answers[0].ClusterId:x}", takesRequests: false);

@@ -203,7 +203,7 @@ public sealed class ClusterStore
                 }
 
                 return change.Type == ConfChangeType.AddLearnerNode && view.Sorted.Count(each => each.IsLearner) >= _maxLearners
-                    ? EtcdErrors.TooManyLearners
+                    ? EtcdErrors.TooManyLearners.With("promote or remove a learner, or raise --max-learners on all members")
                     : null;
             case ConfChangeType.RemoveNode:
                 if (known is null)

@@ -44,10 +44,10 @@ internal static class RemovalNotice
     {
         if (isWithdrawn)
         {
-            local.ClientPorts?.Recall();
+            local.Options.ClientPorts?.Recall();
             return Task.CompletedTask;
         }
 
-        return local.ClientPorts?.DismissAsync() ?? Task.CompletedTask;
+        return local.Options.ClientPorts?.DismissAsync() ?? Task.CompletedTask;
     }
 }

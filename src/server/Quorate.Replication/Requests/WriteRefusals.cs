@@ -18,11 +18,14 @@ internal sealed class WriteRefusals(MemberContext local, ReplicatedState stores,
     LargeWriteThrottle largeWrites)
 {
     /// <summary>First: the database is at its quota, which raises the NOSPACE alarm (spec 02 §9), or the disk is full.</summary>
+    /// <remarks>
+    /// A learner's own quota counts only from its promotion on. The voters check theirs when they apply its clients' writes.
+    /// </remarks>
     /// <param name="cost">The request's estimated size in the database, in bytes.</param>
     public static void CheckQuota(IMember member, long cost)
     {
         long quota = member.Quota;
-        if (cost > 0 && quota > 0 && member.Backend.QuotaSize + cost >= quota)
+        if (cost > 0 && quota > 0 && member.Backend.QuotaSize + cost >= quota && !member.IsLearner)
         {
             member.RaiseNoSpace();
             throw EtcdErrors.NoSpace;

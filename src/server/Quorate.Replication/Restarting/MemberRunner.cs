@@ -69,7 +69,8 @@ internal sealed class MemberRunner(TimeProvider time)
     {
         null when startError is DataAppearedException => new RunOutcome.Retry(RetryReason.DataAppeared),
         { HasHandedOver: true } => new RunOutcome.Retry(RetryReason.HandedOver),
-        { WasRemoved: true, IsReplaced: false } when Joiner.IsSpare(ended) => new RunOutcome.Retry(RetryReason.NotNeeded),
+        { WasRemoved: true, IsReplaced: false } when Joiner.IsSpare(ended.Options, ended.Id) =>
+            new RunOutcome.Retry(RetryReason.NotNeeded),
         { IsReleased: true } => new RunOutcome.Retry(RetryReason.Released),
         { WasRemoved: true } => new RunOutcome.Retire(startError),
         { Options.UsesJoin: true, AppliedIndex: 0 } when Joiner.ShowsSpentId(ended.Failure) =>

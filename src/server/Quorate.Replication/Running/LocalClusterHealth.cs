@@ -77,7 +77,7 @@ internal static class LocalClusterHealth
                 $"Nothing reads the log of {local.Options.Name}, so its lines may be lost. Check the log collector").ToFinding()),
             local.Findings.All.Select(each => each.ToFinding()),
 
-            // A learner that waits for its promotion takes no calls, so the leader passes on why it waits.
+            // A learner that has not caught up takes no calls, so the leader passes on why it waits.
             local.Cluster.Sorted.Where(peer => peer.IsLearner && local.IsLeader)
                 .SelectMany(learner => local.PeerReports.ReportOf(learner.Id)?.Findings ?? [])
                 .Where(finding => Concern.From(finding).Kind == ConcernKind.JoinWaits),

@@ -356,8 +356,6 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     internal ValueTask<object> ProposeRaw(ulong id, byte[] data, CancellationToken cancellation) =>
         _proposer.ProposeRaw(id, data, cancellation);
 
-    internal void Attach(IClientPorts ports) => _local.ClientPorts = ports;
-
     internal void BeginServing() => _local.SetReady();
 
     internal void Retire(IReadOnlyList<ClusterMember> remaining) => _parts.Removal.BeginEnd(TimeSpan.Zero, remaining);

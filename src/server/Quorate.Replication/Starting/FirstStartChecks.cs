@@ -69,16 +69,16 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
     }
 
     /// <summary>
-    /// Warns if this member has a lower quota than the rest of the cluster. The first member that reaches its quota raises an
-    /// alarm that stops all writes, even if it is only a learner.
+    /// Warns if this member has a lower quota than the rest of the cluster. The first voter that reaches its quota raises an
+    /// alarm that stops all writes.
     /// </summary>
     public void WarnOfLowerQuota(RemoteCluster[] answers)
     {
         long own = Quota.Of(options.QuotaBackendBytes);
-        if (answers.Min(answer => answer.Quota) is { } lowest && (ulong)own < lowest)
+        if (!options.StaysLearner && answers.Min(answer => answer.Quota) is { } lowest && (ulong)own < lowest)
         {
             long flag = lowest >= long.MaxValue ? -1 : (long)lowest;
-            log.Warn("this member has a lower quota than its cluster; the lowest quota limits all members",
+            log.Warn("this member has a lower quota than its cluster; the lowest quota of a voter limits all members",
                 ("quota-size-bytes", own), ("cluster-quota-size-bytes", lowest),
                 ("remedy", $"give it enough disk space, and start it with --quota-backend-bytes={flag}"));
         }

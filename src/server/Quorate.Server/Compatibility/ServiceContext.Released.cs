@@ -23,12 +23,12 @@ public sealed partial class ServiceContext
     public static Exception Translate(Exception error, ServerCallContext call) => ErrorTranslation.Translate(error, call);
 
     /// <summary>
-    /// Throws if the member cannot serve a call now: it has diverged, is a learner, or lacks the leader that the caller requires
+    /// Throws if the member cannot serve a call now: it has diverged, or lacks the leader that the caller requires
     /// (spec 02 §12).
     /// </summary>
-    /// <param name="learnerMay">Whether learners also serve this call.</param>
+    /// <param name="learnerMay">Ignored, because learners serve all calls.</param>
     public void CheckCall(ServerCallContext call, bool learnerMay = false) =>
-        new CheckedCallRunner(learnerMay ? "/etcdserverpb.KV/Range" : "/etcdserverpb.KV/Put", this).CheckMember(null, call);
+        new CheckedCallRunner("/etcdserverpb.KV/Put", this).CheckMember(call);
 
     public async ValueTask CheckCallerAsync(ServerCallContext call)
     {

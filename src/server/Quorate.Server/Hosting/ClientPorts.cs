@@ -1,118 +1,136 @@
-using Microsoft.AspNetCore.Builder;
-using Microsoft.Extensions.Hosting;
-using Quorate.Replication.Context;
-using Quorate.Server.Api;
+using Quorate.Replication;
+using Quorate.Replication.Joining;
+using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Logging;
-using Member = Quorate.Server.Replication.Member;
 
 namespace Quorate.Server.Hosting;
 
-/// <summary>Closes a server's client listeners, when it stops or before its removal, and reopens them if it stays.</summary>
+/// <summary>Decides who answers at a member's client ports, from the time when they are bound until the server stops.</summary>
 /// <remarks>
-/// Both cases look the same to clients, because a restart is what all of them handle: the port refuses connections, open ones get
-/// a GOAWAY, watches end with UNAVAILABLE, and running calls finish. A port that accepted connections only to refuse their calls
-/// would keep attracting clients from balancers and from names with several addresses.
+/// A dismissal looks like a stop to clients, because a restart is what all of them handle: the port refuses connections, open
+/// ones get a GOAWAY, watches end with UNAVAILABLE, and running calls finish. A port that accepted connections only to refuse
+/// their calls would keep attracting clients from balancers and from names with several addresses.
 /// </remarks>
-internal sealed class ClientPorts(Member member, EtcdApi api, ServiceContext services, EtcdLog log) : IClientPorts
+/// <param name="beganWaiting">Called when the member begins to wait for its cluster, which may take any time.</param>
+internal sealed class ClientPorts(InterimListeners interim, EtcdLog log, Action? beganWaiting) : IClientPorts, IWaitingPorts
 {
-    private static readonly TimeSpan s_step = TimeSpan.FromMilliseconds(5);
-    private static readonly TimeSpan s_lastResponses = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan s_step = TimeSpan.FromMilliseconds(100);
 
     /// <summary>How long a removal waits for running calls. It is short, because its caller has a deadline.</summary>
     private static readonly TimeSpan s_lastCalls = TimeSpan.FromSeconds(1);
 
     private readonly SemaphoreSlim _changing = new(1, 1);
-    private readonly CancellationTokenSource _cut = new();
-    private readonly List<WebApplication> _open = [];
-    private readonly List<Task> _closing = [];
+    private State _state;
+    private ClientListeners? _api;
     private long _reopenAt;
 
-    /// <summary>Binds the ports again, and starts new listeners; null once the server stops.</summary>
-    public Func<Task>? Reopen { private get; set; }
+    private enum State
+    {
+        /// <summary>The member has not served yet. Connections queue, or get interim responses if it joins a cluster.</summary>
+        Waiting,
+        Serving,
 
-    public void Add(WebApplication listener) => _open.Add(listener);
+        /// <summary>
+        /// The member is being removed. Connections are refused; if it has to stay for long, probes are answered.
+        /// </summary>
+        Dismissed,
+        Closed,
+    }
+
+    public Task WaitAsync(Joiner joiner, bool isSpare) => ChangeAsync(async () =>
+    {
+        bool isFirst = !interim.IsOpen;
+        await interim.AwaitClusterAsync(joiner, isSpare).ConfigureAwait(false);
+        if (isFirst)
+        {
+            beganWaiting?.Invoke();
+        }
+    });
+
+    /// <summary>Takes the listeners of a member that has started. From now on, that member owns the metrics ports.</summary>
+    public Task AttachAsync(ClientListeners api) => ChangeAsync(() =>
+    {
+        _api = api;
+        return interim.YieldMetricsAsync(api.AnswerMetricsAsync);
+    });
+
+    /// <summary>Begins to serve clients.</summary>
+    public Task ServeAsync() => ChangeAsync(async () =>
+    {
+        await interim.CloseAsync().ConfigureAwait(false);
+        interim.Restore();
+        await OpenAsync().ConfigureAwait(false);
+    });
 
     /// <remarks>The caller may be the member loop, or hold back its responses, so the work moves to another thread.</remarks>
     public Task DismissAsync() => Task.Run(() => ChangeAsync(async () =>
     {
-        Volatile.Write(ref _reopenAt, After(s_lastCalls + member.Options.RequestTimeout));
-        if (_open.Count > 0)
+        if (_api is not { Member: var member })
+        {
+            return;
+        }
+
+        TimeSpan closedFor = s_lastCalls + member.Options.RequestTimeout;
+        Volatile.Write(ref _reopenAt, Environment.TickCount64 + (long)closedFor.TotalMilliseconds);
+        if (_state == State.Serving)
         {
             log.Info("sending clients to other members, because this member is being removed");
-            BeginClosing();
-            member.Options.Supervisor.Run("client-ports", ReopenWhenDueAsync, member.Ending);
-            await WaitForCallsAsync(s_lastCalls).ConfigureAwait(false);
+            _state = State.Dismissed;
+            member.Options.Supervisor.Run("client-ports", () => ReopenWhenDueAsync(member.Ending), member.Ending);
+            await _api.DrainAsync(s_lastCalls).ConfigureAwait(false);
         }
     }));
 
     public void Recall() => Volatile.Write(ref _reopenAt, 0);
 
-    /// <summary>
-    /// Closes the listeners for good. Running calls get up to the member's request timeout to finish, and then all connections
-    /// are closed. A client that has read nothing of its response for <c>MemoryBudget.StallTime</c> is not waited for, unless its
-    /// call is a long-lived one.
-    /// </summary>
+    /// <summary>Closes the ports for good.</summary>
     public Task CloseAsync() => ChangeAsync(async () =>
     {
-        Reopen = null;
-        BeginClosing();
-        await WaitForCallsAsync(member.Options.RequestTimeout).ConfigureAwait(false);
-        await _cut.CancelAsync().ConfigureAwait(false);
-        await Task.WhenAll(_closing).ConfigureAwait(false);
+        _state = State.Closed;
+        await interim.DisposeAsync().ConfigureAwait(false);
+        await (_api?.CloseAsync() ?? Task.CompletedTask).ConfigureAwait(false);
     });
 
-    private static long After(TimeSpan time) => Environment.TickCount64 + (long)time.TotalMilliseconds;
-
-    private void BeginClosing()
+    /// <summary>Answers at the bound ports: with the API or, if the member has been removed, only to probes.</summary>
+    private async Task OpenAsync()
     {
-        api.Leave();
-        _closing.RemoveAll(each => each.IsCompletedSuccessfully);
-        _closing.AddRange(_open.Select(async listener =>
+        if (_api!.Member.IsLeaving)
         {
-            await ((IHost)listener).StopAsync(_cut.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await listener.DisposeAsync().ConfigureAwait(false);
-        }));
-        _open.Clear();
-    }
-
-    private async Task WaitForCallsAsync(TimeSpan limit)
-    {
-        // The listeners tell their connections on other threads, and until then those look idle.
-        long end = After(limit);
-        await Task.WhenAny(Task.WhenAll(_closing), Task.Delay(s_lastResponses)).ConfigureAwait(false);
-        while ((services.EndlessCalls > 0 || (api.HasWork && !member.Stopped.IsCompleted)) && Environment.TickCount64 < end)
-        {
-            await Task.Delay(s_step).ConfigureAwait(false);
+            await interim.AwaitExitAsync().ConfigureAwait(false);
+            _state = State.Dismissed;
+            return;
         }
 
-        // Listeners without streams close by themselves after the last responses.
-        await Task.WhenAny(Task.WhenAll(_closing), Task.Delay(s_lastResponses)).ConfigureAwait(false);
+        await _api.StartAsync().ConfigureAwait(false);
+        _state = State.Serving;
     }
 
-    private async Task ReopenWhenDueAsync()
+    private async Task ReopenWhenDueAsync(CancellationToken ending)
     {
         for (bool isDue = false; !isDue;)
         {
-            await Task.Delay(s_lastResponses, member.Ending).ConfigureAwait(false);
+            await Task.Delay(s_step, ending).ConfigureAwait(false);
             await ChangeAsync(async () =>
             {
                 isDue = Environment.TickCount64 >= Volatile.Read(ref _reopenAt);
-                if (isDue && Reopen is not null && !member.IsLeaving)
+                if (isDue)
                 {
-                    log.Warn("taking clients again, because this member was not removed");
-                    api.Resume();
-                    await Reopen().ConfigureAwait(false);
+                    log.Warn(_api!.Member.IsLeaving ? "answering probes while this removed member is still needed"
+                        : "taking clients again, because this member was not removed");
+                    _api.Rebind();
+                    await OpenAsync().ConfigureAwait(false);
                 }
             }).ConfigureAwait(false);
         }
     }
 
+    /// <summary>Makes one change at a time, and none after the ports have closed for good.</summary>
     private async Task ChangeAsync(Func<Task> change)
     {
         await _changing.WaitAsync().ConfigureAwait(false);
         try
         {
-            await change().ConfigureAwait(false);
+            await (_state == State.Closed ? Task.CompletedTask : change()).ConfigureAwait(false);
         }
         finally
         {

@@ -1,17 +1,9 @@
 using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Http;
-using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
-using Quorate.Diagnostics.Supervision;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
-using Quorate.Server.Api;
-using Quorate.Server.Api.Calls;
-using Quorate.Server.Api.Endpoints;
 using Quorate.Server.Hosting.Certificates;
-using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Hosting.Network;
 using Quorate.Server.Logging;
 using Quorate.Server.Operations;
@@ -25,13 +17,8 @@ namespace Quorate.Server.Hosting;
 public sealed partial class EtcdServer
 {
     /// <summary>Opens the listeners: those for peers and metrics at once, those for clients when the member is ready.</summary>
-    /// <param name="seated">
-    /// For a learner that has itself promoted, completes when it has become a voter or has ended. Until then it serves no
-    /// clients, because they would give up after a learner's refusal. For any other member, the task is already complete.
-    /// </param>
-    internal async Task ServeAsync(HttpListeners listeners, PeerListener peerSide, InterimListeners waiting,
-        TlsSettingsFactory tls,
-        OperationsOptions operations, PeerTransport transport, Task seated, CancellationToken cancellation)
+    internal async Task ServeAsync(HttpListeners listeners, PeerListener peerSide, TlsSettingsFactory tls,
+        OperationsOptions operations, PeerTransport transport, CancellationToken cancellation)
     {
         _member.Options.Metrics.Attach(_member);
         _member.LogSynced += _member.Options.Metrics.WalSync.Observe;
@@ -40,26 +27,19 @@ public sealed partial class EtcdServer
         listeners.Join(_member.Options.Heap);
         tls.Watch(_member);
         Task peers = ServePeersAsync(peerSide, transport);
-        Func<Task> serveClients;
+        var clients = new ClientListeners(_member, _api, _services, _options, listeners, tls, _log);
         try
         {
             // Prepare the client listeners while the peer listeners start, because each of the two takes about as long as the
             // whole start up to here.
-            serveClients = PrepareClients(listeners, tls);
+            await _clientPorts.AttachAsync(clients).ConfigureAwait(false);
+            clients.Build();
         }
         finally
         {
             await peers.ConfigureAwait(false);
         }
 
-        waiting.Metrics = async http =>
-        {
-            if (await HttpAccessCheck.PassAsync(http, _services).ConfigureAwait(false))
-            {
-                await _api.HandleMetricsPortAsync(http).ConfigureAwait(false);
-            }
-        };
-        await waiting.CloseMetricsAsync().ConfigureAwait(false);
         await ServeMetricsAsync(listeners, tls.Clients).ConfigureAwait(false);
         _log.Info("now serving peer/client/metrics",
             ("local-member-id", _member.Id.ToString("x")),
@@ -75,26 +55,13 @@ public sealed partial class EtcdServer
 
         _backgroundTasks = new BackgroundTasks(_member, transport, operations);
         await WaitUnlessStoppedAsync(WaitUntilReadyOrOutOfSpaceAsync(), cancellation).ConfigureAwait(false);
-        await WaitUnlessStoppedAsync(seated, cancellation).ConfigureAwait(false);
         if (_options.Security.Secret.IsEnforced)
         {
             await WaitUnlessStoppedAsync(AuthBootstrap.EnableAsync(_member), cancellation).ConfigureAwait(false);
         }
 
-        await waiting.HandOverAsync().ConfigureAwait(false);
-        if (_member is { IsLearner: true, IsRestart: false, Options.StaysLearner: false })
-        {
-            _services.Promotion = new PromotionWait(_member, _member.Options.Time);
-        }
-
         _api.MarkRevision();
-        await serveClients().ConfigureAwait(false);
-        _clientSide.Reopen = () =>
-        {
-            listeners.BindAgain([.. _options.ClientListenUrls, .. _options.Member.ListenClientHttpUrls.Value]);
-            return PrepareClients(listeners, tls)();
-        };
-        _member.Attach(_clientSide);
+        await _clientPorts.ServeAsync().ConfigureAwait(false);
     }
 
     /// <summary>
@@ -132,79 +99,6 @@ public sealed partial class EtcdServer
             {
                 _log.Info("serving metrics", ("address", url.Address));
             }
-        }
-    }
-
-    /// <summary>Creates the client listeners while the member is still starting, which saves time.</summary>
-    /// <returns>A function that starts them.</returns>
-    private Func<Task> PrepareClients(HttpListeners listeners, TlsSettingsFactory tls)
-    {
-        IReadOnlyList<EtcdUrl> http = _options.Member.ListenClientHttpUrls.Value;
-        var gate = new TlsAcceptor(tls.Clients, "client", checksAddress: false, _log)
-        {
-            SharesContext = ProcessWatchdog.OwnsProcess && tls.Peers is { DemandsCertificate: true } or { IsConfigured: false },
-        };
-        if (ServesDiagnostics)
-        {
-            _log.Info("pprof is enabled", ("path", DiagnosticPages.Root));
-        }
-
-        if (http.Count == 0)
-        {
-            return Prepare(_options.ClientListenUrls, ListenerKind.Client, ListenerContent.GrpcAndHttp, "grpc+http");
-        }
-
-        Func<Task> grpc = Prepare(_options.ClientListenUrls, ListenerKind.ClientGrpc, ListenerContent.Grpc, "grpc");
-        Func<Task> plain = Prepare(http, ListenerKind.ClientHttp, ListenerContent.Http, "http");
-        return async () =>
-        {
-            await grpc().ConfigureAwait(false);
-            await plain().ConfigureAwait(false);
-        };
-
-        Func<Task> Prepare(IReadOnlyList<EtcdUrl> urls, ListenerKind kind, ListenerContent content, string traffic)
-        {
-            bool servesGrpc = content != ListenerContent.Http;
-            Action<IServiceCollection>? addGrpcServices = servesGrpc ? _api.AddTo : null;
-            Action<ListenOptions>? handOverToHttp2Server = servesGrpc ? _api.TakeHttp2 : null;
-            WebApplication application =
-                listeners.Build(urls, kind, gate, built => Answer(built, content), addGrpcServices, handOverToHttp2Server);
-            _clientSide.Add(application);
-            return async () =>
-            {
-                await application.StartAsync().ConfigureAwait(false);
-                foreach (EtcdUrl url in urls)
-                {
-                    _log.Info("ready to serve client requests");
-                    string manner = url.IsTls ? "securely" : "insecurely; this is strongly discouraged!";
-                    _log.Info($"serving client traffic {manner}", ("traffic", traffic), ("address", url.Address));
-                }
-            };
-        }
-    }
-
-    /// <summary>Adds etcd's API to a client listener, and the diagnostic pages if they are enabled.</summary>
-    private void Answer(WebApplication application, ListenerContent content)
-    {
-        if (ServesDiagnostics && content != ListenerContent.Grpc)
-        {
-            application.Use(next => context =>
-                context.Request.Path.StartsWithSegments(DiagnosticPages.Root, StringComparison.Ordinal)
-                ? AnswerDiagnosticsAsync(context)
-                : next(context));
-        }
-
-        _api.Map(application, content);
-    }
-
-    private bool ServesDiagnostics => _options.Monitoring.EnablePprof.Value || _log.IsEnabled(LogLevel.Debug);
-
-    private async Task AnswerDiagnosticsAsync(HttpContext context)
-    {
-        if (await HttpAccessCheck.PassAsync(context, _services).ConfigureAwait(false)
-            && !await DiagnosticPages.TryAnswerAsync(context).ConfigureAwait(false))
-        {
-            await HttpEndpoints.NotFoundAsync(context).ConfigureAwait(false);
         }
     }
 

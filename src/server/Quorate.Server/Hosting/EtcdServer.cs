@@ -27,7 +27,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
     private readonly EtcdApi _api;
     private readonly ServiceContext _services;
     private readonly Tracing? _tracing;
-    private readonly ClientPorts _clientSide;
+    private readonly ClientPorts _clientPorts;
     private readonly List<WebApplication> _peerSide = [];
     private readonly EtcdLog _log;
     private readonly Member _member;
@@ -35,14 +35,14 @@ public sealed partial class EtcdServer : IAsyncDisposable
     private BackgroundTasks? _backgroundTasks;
     private int _isStopped;
 
-    internal EtcdServer(Member member, EtcdOptions options, EtcdLog log, AuditLog? audit)
+    internal EtcdServer(Member member, ClientPorts clientPorts, EtcdOptions options, EtcdLog log, AuditLog? audit)
     {
         _member = member;
         _options = options;
         _log = log;
         _services = new ServiceContext(member, ComponentOptionsFactory.ForApi(options) with { Audit = audit });
         _api = new EtcdApi(_services, member.Options.Metrics);
-        _clientSide = new ClientPorts(member, _api, _services, log);
+        _clientPorts = clientPorts;
         Supervisor.RegisterMetrics(member.Options.Metrics.Registry);
         MemoryBudgetMetrics.Register(member.Options.Metrics.Registry, _services.Accounts.Budget);
         member.Options.Metrics.Registry
@@ -88,14 +88,17 @@ public sealed partial class EtcdServer : IAsyncDisposable
     public bool MayHeal => _member.MayHeal;
 
     /// <summary>
-    /// Starts a member and returns when it serves clients. Throws an <see cref="OptionsException"/>,
-    /// <see cref="StartException"/>, <see cref="BootstrapException"/> or <see cref="IOException"/> if the settings, the files or
-    /// the cluster do not allow it.
+    /// Starts a member and returns when it serves clients and, if it joins a cluster as a future voter, has been promoted. Throws
+    /// an <see cref="OptionsException"/>, <see cref="StartException"/>, <see cref="BootstrapException"/> or
+    /// <see cref="IOException"/> if the settings, the files or the cluster do not allow it.
     /// </summary>
     public static Task<EtcdServer> StartAsync(EtcdOptions options, EtcdLog log, CancellationToken cancellation = default) =>
         new EtcdServerStarter(options, log).RunAsync(cancellation);
 
-    /// <summary>Starts a member inside another program, and returns when it serves clients.</summary>
+    /// <summary>
+    /// Starts a member inside another program, and returns when it serves clients and, if it joins a cluster as a future voter,
+    /// has been promoted.
+    /// </summary>
     /// <exception cref="ArgumentException">A flag has an unknown name or an invalid value.</exception>
     public static Task<EtcdServer> StartAsync(EtcdServerOptions options, CancellationToken cancellation = default) =>
         StartAsync(options, portsBound: null, cancellation);
@@ -112,7 +115,6 @@ public sealed partial class EtcdServer : IAsyncDisposable
             LeaseTime = options.LeaseTime,
             MemoryShare = options.MemoryBytes ?? 0,
             PortsBound = portsBound,
-            WaitsForVote = true,
         };
         return start.RunAsync(cancellation);
     }
@@ -150,7 +152,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
             await _member.HandOverAsync().ConfigureAwait(false);
         }
 
-        await _clientSide.CloseAsync().ConfigureAwait(false);
+        await _clientPorts.CloseAsync().ConfigureAwait(false);
         _tracing?.Dispose();
         await _member.StopAsync().ConfigureAwait(false);
         await ClosePeerSideAsync().ConfigureAwait(false);

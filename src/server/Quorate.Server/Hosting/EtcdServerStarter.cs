@@ -56,19 +56,13 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     /// </summary>
     public Func<IReadOnlyList<string>, Task>? PortsBound { get; init; }
 
-    /// <summary>Called when a member with --join and no data begins to wait, for its address or for its cluster.</summary>
+    /// <summary>Called when a member with --join begins to wait: for its address, its cluster or its data.</summary>
     public Action? Waiting { get; init; }
-
-    /// <summary>
-    /// Whether a start with --join returns only after the member has been promoted from learner to voter, unless it is meant to
-    /// stay a learner.
-    /// </summary>
-    public bool WaitsForVote { get; init; }
 
     /// <summary>The server of the current attempt; null until it serves.</summary>
     public EtcdServer? Server { get; private set; }
 
-    /// <summary>Starts an embedded member, and returns when it serves.</summary>
+    /// <summary>Starts an embedded member, and returns when it serves and, with --join, has its intended role.</summary>
     public async Task<EtcdServer> RunAsync(CancellationToken cancellation)
     {
         _isEmbedded = true;
@@ -176,22 +170,16 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
             isNewCluster: !isInitialized && !options.Clustering.JoinsExisting, isInitialized ? null : calls);
         peers.Begin(listeners, options.PeerListenUrls, new TlsAcceptor(tls.Peers, "peer", checksAddress: true, log));
 
+        var ports = new ClientPorts(new InterimListeners(options, listeners, sockets, tls.Clients, log), log, Waiting);
         MemberOptions settings = ComponentOptionsFactory.ForMember(options, isInitialized, log) with
         {
             IsEmbedded = _isEmbedded,
             LeaseTime = LeaseTime,
             HeapLimit = MemoryShare > 0 ? () => Math.Min(ProcessMemory.Heap, HeapPlan.HeapOf(MemoryShare)) : null,
             Supervisor = supervisor,
+            ClientPorts = ports,
         };
-        Joiner? joiner = calls is null ? null : CreateJoiner(prepared, settings, calls, transport);
-        await using var waiting = new InterimListeners(listeners, sockets, tls.Clients, log);
-        EtcdUrl[] clientUrls = [.. options.ClientListenUrls, .. options.Member.ListenClientHttpUrls.Value];
-        if (joiner is not null && !isInitialized)
-        {
-            await waiting.OpenAsync(joiner, clientUrls, options.Monitoring.ListenMetricsUrls.Value).ConfigureAwait(false);
-            Waiting?.Invoke();
-        }
-
+        Joiner? joiner = calls is null ? null : CreateJoiner(prepared, settings, calls, transport, ports);
         Member member;
         try
         {
@@ -199,13 +187,18 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
                 data => guard.Check(data.StoredPeerUrls, options.PeerListenUrls), identified: null, cancellation)
                 .ConfigureAwait(false);
         }
-        catch (BootstrapException error)
+        catch (Exception error)
         {
-            log.Error("bootstrap failed", ("error", error.Message));
+            if (error is BootstrapException)
+            {
+                log.Error("bootstrap failed", ("error", error.Message));
+            }
+
+            await ports.CloseAsync().ConfigureAwait(false);
             throw;
         }
 
-        var server = new EtcdServer(member, options, log, _audit);
+        var server = new EtcdServer(member, ports, options, log, _audit);
 
         // Clear both fields. The server now owns the audit log and will close it, and the data directory is no longer empty, so
         // it needs no watcher.
@@ -220,24 +213,8 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
             var lines = new MemberLogger(settings.Log);
             lines.TryStore("failed to record whether this member has a cluster secret", guard.Record);
             lines.TryStore("failed to store the address of this member", () => _chosen?.Write(settings.Record));
-            bool isSpare = Joiner.IsSpare(member);
-            bool awaitsVote = joiner is not null && !settings.StaysLearner
-                && member.Cluster.Members.GetValueOrDefault(member.Id) is not { IsLearner: false };
-            Task seated = isSpare || awaitsVote ? joiner!.Settled : Task.CompletedTask;
-            if (isInitialized && isSpare && !seated.IsCompleted)
-            {
-                waiting.Refuse(clientUrls);
-            }
-            else if (isInitialized && awaitsVote)
-            {
-                // The promotion may take any time, so probes and the service manager must not wait for it.
-                await waiting.OpenAsync(joiner!, clientUrls, metricsUrls: []).ConfigureAwait(false);
-                Waiting?.Invoke();
-            }
-
-            await server.ServeAsync(listeners, peers, waiting, tls, operations, transport, seated, cancellation)
-                .ConfigureAwait(false);
-            if (joiner is not null && WaitsForVote)
+            await server.ServeAsync(listeners, peers, tls, operations, transport, cancellation).ConfigureAwait(false);
+            if (joiner is not null && _isEmbedded)
             {
                 await server.WaitUnlessStoppedAsync(joiner.Settled, cancellation).ConfigureAwait(false);
             }
@@ -306,13 +283,15 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         return options.With((clustering.InitialCluster, listed));
     }
 
-    private Joiner CreateJoiner(Prepared prepared, MemberOptions member, OwnIdsExpectedByPeers calls, PeerTransport transport)
+    private Joiner CreateJoiner(Prepared prepared, MemberOptions member, OwnIdsExpectedByPeers calls, PeerTransport transport,
+        ClientPorts ports)
     {
         EtcdOptions options = prepared.Options;
         JoinSettings settings = ComponentOptionsFactory.ForJoin(options) with
         {
             EmptyDirectoryWatcher = _empty,
             Run = _runner.Drain,
+            Ports = ports,
             NeedsPeerToCheckName = _chosen is { PeerNameIsLoopbackHere: true }
                 && member.ClusterWideSettings["peer-client-cert-auth"] == "true"
                 && !options.Security.PeerSkipClientSanVerification.Value,

@@ -401,18 +401,17 @@ public sealed class HandoverTests
     [Fact]
     public void A_voter_that_has_lost_its_disk_and_cannot_rejoin_opens_its_client_port_only_without_a_quorum()
     {
-        bool isClosed = false;
+        var ports = new RecordedPorts();
         _cluster[2].Wipe();
         _cluster[2].Adjust = options => options with { Name = "renamed" };
-        _ = _joining.Start(_cluster[2], new JoinSettings([_cluster[0].ClientUrl]) { Voters = 3 });
-        _joining[_cluster[2]].StandBy = closes => Task.FromResult(isClosed = closes);
+        _ = _joining.Start(_cluster[2], new JoinSettings([_cluster[0].ClientUrl]) { Voters = 3, Ports = ports });
 
         _cluster.RunFor(s_patience);
-        Assert.True(isClosed);
+        Assert.True(ports.WaitsAsSpare);
 
         _cluster[1].Crash();
         _cluster.RunFor(3 * s_patience);
-        Assert.False(isClosed);
+        Assert.False(ports.WaitsAsSpare);
     }
 
     private DrainResponse Drain(string name) => _cluster.RunningMachines.Where(each => !each.Running.Stopped.IsCompleted).ToList()

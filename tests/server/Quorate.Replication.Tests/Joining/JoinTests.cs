@@ -57,6 +57,24 @@ public sealed class JoinTests
         Assert.Equal(id, added.Running.Id);
     }
 
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(true, null)]
+    public void A_restarted_learner_waits_at_its_ports_only_if_it_has_never_caught_up(bool hasCaughtUp, bool? waitsAsSpare)
+    {
+        VirtualMember added = _cluster.AddMachine("d");
+        var settings = new JoinSettings([_cluster[0].ClientUrl]) { StaysLearner = true };
+        _cluster.Loses = message => !hasCaughtUp && message.To == added.Member?.Id;
+        _cluster.Wait(_joining.Start(added, settings));
+        _cluster.RunFor(s_long);
+        added.Stop();
+        var ports = new RecordedPorts();
+
+        _cluster.Wait(_joining.Start(added, settings with { Ports = ports }));
+
+        Assert.Equal(waitsAsSpare, ports.WaitsAsSpare);
+    }
+
     [Fact]
     public void A_pending_join_completes_even_if_the_member_at_the_join_URL_is_removed()
     {

@@ -210,7 +210,7 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
         }
 
         private Member Reach(JoinEndpoint endpoint) =>
-            Find(endpoint) is { IsConnected: true, Member: { IsReady: true, IsLearner: false, Cluster.Version: not null } member }
+            Find(endpoint) is { IsConnected: true, Member: { IsReady: true, Cluster.Version: not null } member }
                 ? member
                 : throw Unreachable();
 

@@ -29,19 +29,19 @@ public sealed class CheckedCallRunnerTests
     }
 
     [Fact]
-    public async Task A_learner_refuses_all_but_its_own_reports_with_one_code()
+    public void A_learner_responds_to_every_call_as_a_follower_does()
     {
-        var cluster = VirtualCluster.Started("a");
-        VirtualMember learner = cluster.AddMachine("b");
-        cluster.Wait(cluster[0].Running.AddMemberAsync([learner.PeerUrl], isLearner: true, CancellationToken.None));
+        var cluster = VirtualCluster.Started("a", "b", "c");
+        VirtualMember follower = cluster.Machines.First(machine => machine != cluster.Leader), learner = cluster.AddMachine("d");
+        cluster.Wait(cluster.Leader.Running.AddMemberAsync([learner.PeerUrl], isLearner: true, CancellationToken.None));
         learner.Start(joins: true);
         cluster.Until(() => learner.Running.IsReady);
-        var services = new VirtualServices(learner);
-        string[] reports = ["/v3/maintenance/status", "/v3/calls/list", "/v3/calls/load", "/v3/calls/locks", "/v3/space/usage"];
+        VirtualServices ofFollower = new(follower), ofLearner = new(learner);
 
-        await Assert.AllAsync(s_paths.Except(["/v3/maintenance/snapshot"]), async path => Assert.Equal(
-            reports.Contains(path) ? (0, "") : (9, "etcdserver: rpc not supported for learner"),
-            await services.CallAsync(path, new Empty())));
+        Assert.All(RpcMethod.All.Values.Where(method => !method.IsLongLived).SelectMany(method => method.Paths), path =>
+            Assert.Equal(Call(ofFollower, path), Call(ofLearner, path)));
+
+        (int, string) Call(VirtualServices services, string path) => cluster.Wait(services.CallAsync(path, new Empty()));
     }
 
     [Fact]

@@ -437,14 +437,13 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task A_future_voter_takes_clients_only_once_it_votes()
+    public async Task An_embedded_start_from_flags_returns_only_once_the_member_votes()
     {
         await using EtcdServer running = await EtcdServer.StartAsync(Embedded("running"), _limit.Token);
         EtcdServerOptions options = Embedded("joining");
         options.Join = [.. running.ClientUrls];
 
-        // This is how the program starts a member. An embedded one waits for its vote in any case.
-        await using EtcdServer joined = await new EtcdServerStarter(options.ToFlags(), options.OpenLog()).RunAsync(_limit.Token);
+        await using EtcdServer joined = await EtcdServer.StartAsync(options.ToFlags(), options.OpenLog(), _limit.Token);
 
         Assert.False(joined.Member.IsLearner);
     }

@@ -1,8 +1,10 @@
 using System.Net;
+using System.Net.Sockets;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Quorate.Protocol;
 using Quorate.Server.Hosting;
+using Quorate.Server.Membership;
 using Quorate.Server.Peers;
 using static Quorate.Server.Tests.Api.Calls;
 
@@ -19,20 +21,13 @@ public sealed class RemovalNoticeTests : IDisposable
         _directory.Delete(recursive: true);
     }
 
-    /// <summary>The member listens on another address than 127.0.0.1, where no other test can take its port meanwhile.</summary>
     [Theory]
     [LinuxOnly]
     [InlineData(true)]
     [InlineData(false)]
     public async Task A_member_sends_its_clients_away_at_the_notice_and_takes_them_back_if_it_stays(bool isWithdrawn)
     {
-        await using EtcdServer server = await EtcdServer.StartAsync(new EtcdServerOptions
-        {
-            DataDirectory = _directory.FullName,
-            ListenClientUrls = ["http://127.0.0.98:0"],
-            ListenPeerUrls = ["http://127.0.0.1:0"],
-            Flags = { ["unsafe-no-fsync"] = "true" },
-        });
+        await using EtcdServer server = await StartAsync();
         Assert.Equal(HttpStatusCode.PreconditionFailed, await NotifyAsync(server, HttpMethod.Put, server.Member.Id + 1));
         using GrpcChannel before = GrpcChannel.ForAddress(server.ClientUrls[0]);
         IAsyncStreamReader<WatchResponse> watch = await WatchAsync(before);
@@ -49,6 +44,41 @@ public sealed class RemovalNoticeTests : IDisposable
         Assert.True(await watch.MoveNext());
         Assert.Single(watch.Current.Events);
     }
+
+    [Fact]
+    [LinuxOnly]
+    public async Task A_removed_member_that_waits_for_a_majority_is_alive_but_not_ready_and_frees_its_port_at_the_end()
+    {
+        await using EtcdServer server = await StartAsync();
+        using var absent = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        absent.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        using GrpcChannel channel = GrpcChannel.ForAddress(server.ClientUrls[0]);
+        IAsyncStreamReader<WatchResponse> watch = await WatchAsync(channel);
+
+        ((Replication.Member)server.Member).Retire([new ClusterMember(9, [$"http://{absent.LocalEndPoint}"], "b", [], false)]);
+
+        await Assert.ThrowsAsync<RpcException>(() => watch.MoveNext());
+        await Eventually.HoldsAsync(async () =>
+            await Record.ExceptionAsync(() => _http.GetStringAsync($"{server.ClientUrls[0]}/livez")) is null);
+        using HttpResponseMessage ready = await _http.GetAsync($"{server.ClientUrls[0]}/readyz");
+        Assert.Equal((HttpStatusCode.ServiceUnavailable, "this member was removed from its cluster\n"),
+            (ready.StatusCode, await ready.Content.ReadAsStringAsync()));
+        Assert.Equal(14, Failure(() => new KV.KVClient(channel).Range(new() { Key = Bytes("a"), Serializable = true })).Code);
+
+        await server.StopAsync();
+        using var late = new TcpClient();
+        var url = new Uri(server.ClientUrls[0]);
+        await Assert.ThrowsAsync<SocketException>(() => late.ConnectAsync(url.Host, url.Port));
+    }
+
+    /// <summary>The member listens on another address than 127.0.0.1, where no other test can take its port meanwhile.</summary>
+    private Task<EtcdServer> StartAsync() => EtcdServer.StartAsync(new EtcdServerOptions
+    {
+        DataDirectory = _directory.FullName,
+        ListenClientUrls = ["http://127.0.0.98:0"],
+        ListenPeerUrls = ["http://127.0.0.1:0"],
+        Flags = { ["unsafe-no-fsync"] = "true" },
+    });
 
     private static async Task<IAsyncStreamReader<WatchResponse>> WatchAsync(GrpcChannel channel)
     {

@@ -39,11 +39,8 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
     private bool MayHaveOwnAlarm =>
         local.Disk.Wait.Reason is null ? _alarms.IsAutomatic && IsRaised && local.IsReady : _alarms.IsAutomatic || _isUnconfirmed;
 
-    /// <summary>
-    /// Proposes the alarm, unless it is already raised or being raised. A learner's quota does not stop the cluster, because it
-    /// is checked at the promotion. Any thread may call it.
-    /// </summary>
-    public void Raise() => RaiseIf(local.IsReady && !local.IsLearner, "message exceeded backend quota; raising alarm");
+    /// <summary>Proposes the alarm, unless it is already raised or being raised. Any thread may call it.</summary>
+    public void Raise() => RaiseIf(isNeeded: true, "message exceeded backend quota; raising alarm");
 
     /// <summary>
     /// Raises the alarm if the disk is full, unless a quorum of other voters has free space: then it is better to stall this
@@ -110,11 +107,13 @@ internal sealed class NoSpaceAlarm(MemberContext local, Applier applier, Propose
     }
 
     private void RaiseIfDiskIsFull() => RaiseIf(local.Disk is { IsFull: true, Wait.Reason: null } && !_othersHaveSpace
-        && local.IsReady && local.LeaderId != 0, "the disk is full; raising alarm");
+        && local.LeaderId != 0, "the disk is full; raising alarm");
 
+    /// <summary>A learner raises no alarm: no write depends on it, so its lack of space must not stop any.</summary>
     private void RaiseIf(bool isNeeded, string reason)
     {
-        if (isNeeded && !IsRaised && Interlocked.Exchange(ref _isProposing, 1) == 0)
+        if (isNeeded && local is { IsReady: true, IsLearner: false } && !IsRaised
+            && Interlocked.Exchange(ref _isProposing, 1) == 0)
         {
             local.Log.Warn(reason, ("quota-size-bytes", local.QuotaBytes), ("quota-size", ByteSize.Format(local.QuotaBytes)),
                 ("error", EtcdErrors.NoSpace.Message));

@@ -113,7 +113,7 @@ internal sealed class RemovalCheck(MemberContext local)
         }
 
         // A member of Go etcd gives no notice of a removal.
-        local.Supervisor.Observe("removal", local.ClientPorts?.DismissAsync() ?? Task.CompletedTask);
+        local.Supervisor.Observe("removal", local.Options.ClientPorts?.DismissAsync() ?? Task.CompletedTask);
         try
         {
             // Begin to ask the remaining members at once, in parallel with the minimum wait. By the end of that wait, an operator
@@ -232,6 +232,8 @@ internal sealed class RemovalCheck(MemberContext local)
                 continue;
             }
 
+            // The wait may be long now, and a failed liveness probe would end a member whose vote is needed.
+            local.Options.ClientPorts?.Recall();
             if (lastLogged == 0 || _time.GetElapsedTime(lastLogged) >= s_logInterval)
             {
                 lastLogged = _time.GetTimestamp();

@@ -21,23 +21,15 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
     private bool AwaitsSnapshot => _member.Keyspace.IsLoading && _method.UsesKeys;
 
     /// <summary>
-    /// Refuses a call that this member cannot serve in its present state: it has diverged, is a learner, or lacks the leader that
-    /// the caller requires. Range, Put, DeleteRange and Txn bypass <c>RunAsync</c> for speed and make only this check, because
+    /// Refuses a call that this member cannot serve in its present state: it has diverged, or lacks the leader that the caller
+    /// requires. Range, Put, DeleteRange and Txn bypass <c>RunAsync</c> for speed and make only this check, because
     /// <c>KvService</c> identifies their callers itself.
     /// </summary>
-    public void CheckMember(object? request, ServerCallContext call)
+    public void CheckMember(ServerCallContext call)
     {
         if (!_method.Inspects)
         {
             _member.Divergence.ThrowIfFound();
-        }
-
-        if (_member.IsLearner && NeedsVoter(request))
-        {
-            // While a promotion may be near, renewals get a code after which every client opens another stream.
-            EtcdException refusal = EtcdErrors.NotSupportedForLearner;
-            throw _method.Effect == RpcEffect.Renewal && services.Promotion is { IsOver: false }
-                ? new EtcdException(StatusCode.Unavailable, refusal.Message) : services.AsOfVersion(refusal);
         }
 
         if (_member.LeaderId == 0 && CallMetadata.WantsLeader(call))
@@ -47,16 +39,16 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
     }
 
     /// <summary>
-    /// Like <see cref="CheckMember"/>, after the call has waited for the loading of a snapshot or for a promotion, if necessary.
+    /// Like <see cref="CheckMember"/>, after the call has waited for the loading of a snapshot, if necessary.
     /// </summary>
     public Task CheckMemberAsync(object? request, ServerCallContext call)
     {
-        if (AwaitsPromotion(request) || AwaitsSnapshot)
+        if (AwaitsSnapshot)
         {
             return CheckLaterAsync(request, call);
         }
 
-        CheckMember(request, call);
+        CheckMember(call);
         return Task.CompletedTask;
     }
 
@@ -133,22 +125,8 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
         return error is null ? Task.CompletedTask : Task.FromException(ErrorTranslation.Translate(_method, error, call));
     }
 
-    private bool NeedsVoter(object? request) => !_method.OnLearners || request is RangeRequest { Serializable: false };
-
-    /// <summary>
-    /// An operator's calls do not wait, because the promotion may depend on them. Nor do renewals: their real deadline is the
-    /// end of a lease, and after a refusal their clients still have time to try another member.
-    /// </summary>
-    private bool AwaitsPromotion(object? request) => services.Promotion is { IsOver: false } && NeedsVoter(request)
-        && _method is { Effect: not (RpcEffect.Admin or RpcEffect.Renewal), Inspects: false };
-
     private async Task CheckLaterAsync(object? request, ServerCallContext call)
     {
-        if (AwaitsPromotion(request))
-        {
-            await services.Promotion!.WaitAsync(call, services.Stopping).ConfigureAwait(false);
-        }
-
         try
         {
             // Only a serializable read waits without a limit. Other calls time out as they do when the applier is slow.
@@ -161,7 +139,7 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
             throw EtcdErrors.TimedOut;
         }
 
-        CheckMember(request, call);
+        CheckMember(call);
     }
 
     private async ValueTask AdmitAsync(object? request, ServerCallContext call)

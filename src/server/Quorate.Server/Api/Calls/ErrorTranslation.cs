@@ -32,5 +32,5 @@ internal static class ErrorTranslation
             : Translate(error, call);
 
     private static bool InvitesRetry(EtcdException error) => error.IsTransient || EtcdErrors.IsOutOfSpace(error)
-        || error.Kind is EtcdErrorKind.LimitExceeded or EtcdErrorKind.NotSupportedForLearner;
+        || error.Kind == EtcdErrorKind.LimitExceeded;
 }

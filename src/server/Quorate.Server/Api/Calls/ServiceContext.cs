@@ -87,9 +87,6 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     /// </summary>
     internal CancellationToken Stopping => _stopping.Token;
 
-    /// <summary>Is set when a learner begins to serve clients at its first start; null for any other member.</summary>
-    internal PromotionWait? Promotion { get; set; }
-
     internal LeaderLossNotifier LeaderLoss => LazyInitializer.EnsureInitialized(ref _leaderLoss, () => new(
         () => Task.FromResult(member.LeaderId != 0), member.Options.ElectionTimeout, member.Options.Time, Accounts.Supervisor));
 

@@ -45,18 +45,6 @@ public sealed class ClusterErrorTests
     }
 
     [Fact]
-    public void A_learner_rejects_linearizable_reads_and_serves_serializable_ones()
-    {
-        VirtualCluster cluster = VirtualCluster.Started("a");
-        VirtualMember learner = cluster.AddMachine("b");
-        cluster.Wait(cluster[0].Running.AddMemberAsync([learner.PeerUrl], isLearner: true, CancellationToken.None));
-        learner.Start(joins: true);
-        cluster.Until(() => learner.Running.IsReady && learner.Running.Cluster.Version is not null);
-        Check(cluster, [(9, "etcdserver: rpc not supported for learner", Call(learner, Range, s_range))]);
-        Assert.Equal((0, ""), cluster.Wait(Call(learner, Range, new RangeRequest { Key = Bytes("a"), Serializable = true })));
-    }
-
-    [Fact]
     public void An_isolated_follower_rejects_requests_that_need_a_leader()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");

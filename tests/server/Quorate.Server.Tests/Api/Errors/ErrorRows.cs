@@ -84,8 +84,6 @@ internal static class ErrorRows
             ["etcdserver: cluster version not found during downgrade"]),
         (nameof(ClusterErrorTests.Setting_a_pre_hashed_password_is_rejected_in_a_cluster_with_etcd_3_4_members),
             ["etcdserver: not capable"]),
-        (nameof(ClusterErrorTests.A_learner_rejects_linearizable_reads_and_serves_serializable_ones),
-            ["etcdserver: rpc not supported for learner"]),
         (nameof(ClusterErrorTests.An_isolated_follower_rejects_requests_that_need_a_leader),
         [
             "etcdserver: no leader",
@@ -115,12 +113,13 @@ internal static class ErrorRows
     /// <summary>
     /// Errors that etcd's client library defines but a member never sends over gRPC. "Cluster ID mismatch" is sent only between
     /// peers, over HTTP. "Leader changed" is not sent because the member retries the read. A cancelled or expired call gets
-    /// gRPC's own error.
+    /// gRPC's own error. Learners serve all calls.
     /// </summary>
     public static readonly string[] Unsent =
     [
         "etcdserver: cluster ID mismatch",
         "etcdserver: leader changed",
+        "etcdserver: rpc not supported for learner",
         "etcdserver: request canceled",
         "etcdserver: context deadline exceeded",
     ];

@@ -1,0 +1,16 @@
+using Quorate.Replication.Joining;
+
+namespace Quorate.Replication.Tests.Joining;
+
+/// <summary>Remembers what a joining member has last asked of its client ports.</summary>
+internal sealed class RecordedPorts : IWaitingPorts
+{
+    /// <summary>Null if the member has never begun to wait.</summary>
+    public bool? WaitsAsSpare { get; private set; }
+
+    public Task WaitAsync(Joiner joiner, bool isSpare)
+    {
+        WaitsAsSpare = isSpare;
+        return Task.CompletedTask;
+    }
+}
