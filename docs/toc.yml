@@ -20,6 +20,7 @@
     - href: ../deploy/kubernetes.md
     - href: operations/members.md
     - href: operations/spares.md
+    - href: operations/replicas.md
     - href: operations/configuring.md
     - href: operations/securing.md
     - href: operations/authentication.md

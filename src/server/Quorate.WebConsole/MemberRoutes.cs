@@ -21,6 +21,7 @@ internal static class MemberRoutes
             ["peerUrls"] = HealthVerdictJson.Texts(member.PeerUrls),
             ["clientUrls"] = HealthVerdictJson.Texts(member.ClientUrls),
             ["isLearner"] = member.IsLearner,
+            ["isReplica"] = member is { IsLearner: true, Report.StaysLearner: true },
             ["isLeader"] = member.IsLeader,
             ["zone"] = member.Zone,
             ["priority"] = member.Report.LeaderPriority,

@@ -81,6 +81,18 @@ public sealed class ClusterVerdictTests
         Assert.Equal(differ, new ClusterVerdict(members, true).Concerns is [{ Kind: ConcernKind.QuotasDiffer, IsFault: false }]);
     }
 
+    [Theory]
+    [InlineData("RRR", null)]
+    [InlineData("RR", "2 voters survive no more failures than 1. Remove one, or add one")]
+    public void A_replica_with_a_small_quota_limits_nobody_and_awaits_no_promotion(string voters, string? concern)
+    {
+        MemberObservation replica = (Member('r', 5) with { Quota = 1 }).With(new() { StaysLearner = true });
+
+        var verdict = new ClusterVerdict([.. voters.Select(Member).Select(each => each with { Quota = 2 }), replica], true);
+
+        Assert.Equal(concern, verdict.Concerns.SingleOrDefault()?.Text);
+    }
+
     [Fact]
     public void ClusterVerdict_reports_the_same_alarm_on_several_members_as_one_problem() => Assert.True(
         new ClusterVerdict([Member('R', 0)], true, ["NOSPACE", "NOSPACE"]).Concerns

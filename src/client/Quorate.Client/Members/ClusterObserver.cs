@@ -28,7 +28,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
     /// <summary>Whether the client has a user, so that <c>LookAsync</c> can log in again when members refuse the token.</summary>
     public bool CanLogIn => client.Options.User is not null;
 
-    /// <exception cref="EtcdException">No voter answers, or the user may not ask.</exception>
+    /// <exception cref="EtcdException">No member answers, or the user may not ask.</exception>
     public async Task<ClusterObservation> LookAsync(CancellationToken cancellation)
     {
         _list ??= await ListMembersAsync(client, cancellation).ConfigureAwait(false);
@@ -36,11 +36,11 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         _waiting.Clear();
         List<Answer> answers = await AskAllAsync(urls, cancellation).ConfigureAwait(false);
 
-        // Choose the voter whose view is the most recent. Voters that know a leader come first. A deposed leader may still claim
-        // to lead, so among those the highest term decides, and within a term the leader itself is preferred.
-        Answer source = answers.Where(each => !each.Status.IsLearner).OrderByDescending(each => each.Status.Leader != 0)
+        // Choose the voter whose view is the most recent, or a learner if no voter responds. Those that know a leader come first.
+        // A deposed leader may still claim to lead, so then the highest term decides, and within a term the leader is preferred.
+        Answer source = answers.OrderBy(each => each.Status.IsLearner).ThenByDescending(each => each.Status.Leader != 0)
             .ThenByDescending(each => each.Status.Header.RaftTerm).ThenByDescending(each => each.Status.Leader == each.Id)
-            .FirstOrDefault() ?? throw new EtcdException(StatusCode.Unavailable, "no voter in the cluster responds");
+            .FirstOrDefault() ?? throw new EtcdException(StatusCode.Unavailable, "no member of the cluster responds");
         ContactListResponse[] strays = [.. answers.Select(each => each.Stray).OfType<ContactListResponse>()];
         Task<Answer[]> reads = Task.WhenAll(answers.OrderBy(each => each.Stray is not null).DistinctBy(each => each.Id)
             .Select(each => each == source ? Task.FromResult(each) : ReadAsync(each, cancellation)));
@@ -184,13 +184,13 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
     }
 
     /// <summary>
-    /// Tests with a linearizable read whether a voter keeps up, and marks it as behind if the read times out or fails for lack of
-    /// space. Learners and members without a leader are not tested. The status alone does not show that: a voter whose disk hangs
-    /// still reports its status, but cannot finish such a read.
+    /// Tests with a linearizable read whether a member keeps up, and marks it as behind if the read times out or fails for lack
+    /// of space. The status alone does not show that: a member whose disk hangs still reports its status, but cannot finish such
+    /// a read. Members without a leader are not tested, nor are learners that may still be promoted: their lag tells more.
     /// </summary>
     private async Task<Answer> ReadAsync(Answer answer, CancellationToken cancellation)
     {
-        if (answer.Status is { IsLearner: true } or { Leader: 0 })
+        if (answer is { Status.Leader: 0 } or { Status.IsLearner: true, Report: not { StaysLearner: true } })
         {
             return answer;
         }

@@ -10,7 +10,7 @@ namespace Quorate.Client.Members;
 
 /// <summary>
 /// Calls specific members by their URLs, with the TLS options and the token of a client. By default it does not log in at each
-/// URL, because learners and members without a leader cannot serve a login.
+/// URL, because Go etcd's learners and members without a leader cannot serve a login.
 /// </summary>
 internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDisposable
 {

@@ -62,12 +62,12 @@ internal static class ClusterConcernFinder
         if (cluster.Voters % 2 == 0)
         {
             string fault = $"{cluster.Voters} voters survive no more failures than {cluster.Voters - 1}";
-            found.Add(cluster.Members.Any(member => member.IsLearner)
+            found.Add(cluster.Members.Any(member => member is { IsLearner: true, Report.StaysLearner: false })
                 ? new Concern(ConcernKind.EvenVoters, 0, $"{fault}. That changes when a learner is promoted")
                 : new Concern(ConcernKind.EvenVoters, 0, $"{fault}. Remove one, or add one", JoinCommand(cluster)));
         }
 
-        MemberObservation[] limited = [.. cluster.Members.Where(member => member.Quota is not null)];
+        MemberObservation[] limited = [.. cluster.Members.Where(member => member is { IsLearner: false, Quota: not null })];
         if (limited.Any(member => Math.Max(member.Quota!.Value, -1) != Math.Max(limited[0].Quota!.Value, -1)))
         {
             string quotas = string.Join(", ", limited.Select(member => $"{member.Label}: {member.Quota}"));

@@ -13,6 +13,7 @@ import { observeMembers } from './direct.js';
  * @property {string} [zone]
  * @property {number} [priority]
  * @property {boolean} isLearner
+ * @property {boolean} [isReplica] Whether it is meant to stay a learner.
  * @property {boolean} isLeader
  * @property {boolean} isUp Whether it is known to take part in the cluster.
  * @property {string} condition A MemberCondition, in lower case.

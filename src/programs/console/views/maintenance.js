@@ -23,6 +23,10 @@ const ADVICE = {
   CORRUPT: 'Replace the member first: its data differs from that of the others, and clients could read it.',
 };
 
+/** @type {(member: Member) => boolean} Go etcd's learners refuse it. */
+const mayDefragment = ({ condition, isLearner, quorateVersion }) =>
+  condition !== 'down' && (!isLearner || Boolean(quorateVersion));
+
 /** @type {import('../main.js').View} */
 export async function view(page, _, signal) {
   const fault = h('p', { class: 'fault', role: 'alert' });
@@ -51,8 +55,8 @@ export async function view(page, _, signal) {
       },
       {
         title: 'Actions',
-        cell: (member) => member.condition !== 'down' && !member.isLearner && action('Defragment', () => defragment(member)),
-        state: ({ condition, isLearner }) => `${condition === 'down'} ${isLearner}`,
+        cell: (member) => mayDefragment(member) && action('Defragment', () => defragment(member)),
+        state: (member) => String(mayDefragment(member)),
       },
     ],
     ({ id }) => id,

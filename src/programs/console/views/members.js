@@ -14,7 +14,7 @@ import { LiveTable } from '../parts/table.js';
  * @property {Member} member
  * @property {string} latency
  * @property {string[]} alarms
- * @property {boolean} limitsOthers Whether its quota is the lowest, and another member has a higher one.
+ * @property {boolean} limitsOthers Whether it is the voter with the lowest quota, and another has a higher one.
  */
 
 const INTERVAL = 1000;
@@ -98,7 +98,7 @@ export async function view(page, _, signal) {
       },
       {
         title: 'Actions',
-        state: ({ member }) => `${member.condition} ${member.name} ${member.isLeader} ${member.isLearner}`,
+        state: ({ member }) => `${member.condition} ${member.name} ${roleOf(member)} ${member.isReplica}`,
         cell: (row) => mayAdminister() && row.member.id !== '' && actions(row, all, refresh),
       },
     ],
@@ -158,16 +158,19 @@ export async function view(page, _, signal) {
  */
 function toRows(list, text) {
   const alarms = latestStatus(list)?.alarms ?? [];
-  const quotas = list.map((each) => each.status?.quota ?? 0).filter((quota) => quota > 0);
+  const quotas = list.map(clusterQuotaOf).filter((quota) => quota > 0);
   return list.map((member) => {
     return {
       member,
       latency: member.isUp ? latencyTo(member.id, text) : '',
-      limitsOthers: member.status?.quota === Math.min(...quotas) && new Set(quotas).size > 1,
+      limitsOthers: clusterQuotaOf(member) === Math.min(...quotas) && new Set(quotas).size > 1,
       alarms: alarms.filter(({ memberID }) => memberID === member.decimal).map(({ alarm }) => alarm),
     };
   });
 }
+
+/** @type {(member: Member) => number} A learner's quota limits nobody. */
+const clusterQuotaOf = ({ isLearner, status }) => (isLearner ? 0 : (status?.quota ?? 0));
 
 /** @type {Map<string, { sum: number, count: number, latency: string }>} What was measured up to the last look. */
 const measured = new Map();
@@ -222,7 +225,7 @@ function lagCell({ member, member: { lag } }) {
   }
 
   const last = member.status.applied + lag;
-  return lag > 100 || member.isLearner
+  return lag > 100 || (member.isLearner && !member.isReplica)
     ? [
         h('progress', { max: last, value: member.status.applied, 'aria-label': 'Catches up' }),
         h('div', { class: 'about' }, lag > 0 ? `${lag} behind` : 'caught up'),
@@ -269,7 +272,7 @@ function actions(row, all, refresh) {
   return h(
     'div',
     { class: 'buttons' },
-    member.isLearner && member.name !== '' && button('Promote', 'promote', !member.isUp),
+    member.isLearner && !member.isReplica && member.name !== '' && button('Promote', 'promote', !member.isUp),
     isVoter && !member.isLeader && member.isUp && button('Make leader', 'moveLeader'),
     isVoter && button('Replace', 'replace'),
     button('Remove', 'remove'),

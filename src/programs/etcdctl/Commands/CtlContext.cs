@@ -100,9 +100,9 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     }
 
     /// <summary>
-    /// Creates a client for one of several endpoints that a command visits in turn. A learner accepts no logins, and a member
-    /// that is down must not end the command. So the user logs in only once, at any of the command's endpoints, and all these
-    /// clients use that token.
+    /// Creates a client for one of several endpoints that a command visits in turn. Go etcd's learner accepts no logins, and a
+    /// member that is down must not end the command. So the user logs in only once, at any of the command's endpoints, and all
+    /// these clients use that token.
     /// </summary>
     public async Task<EtcdClient> ConnectToOneAsync(string endpoint)
     {

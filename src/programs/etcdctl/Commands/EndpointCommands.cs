@@ -24,7 +24,7 @@ internal static class EndpointCommands
             "etcdctl endpoint health --cluster", Cluster, HealthAsync),
         new("endpoint status", "", "Prints the version, database size and Raft state of each endpoint",
             "etcdctl --write-out=table endpoint status", Cluster, StatusAsync),
-        new("endpoint hashkv", "", "Prints the hash of the revision history at each endpoint. Learners refuse it",
+        new("endpoint hashkv", "", "Prints the hash of the revision history at each endpoint",
             "etcdctl endpoint hashkv --cluster", HashFlags, HashAsync),
     ];
 

@@ -18,7 +18,7 @@ internal static class MaintenanceCommands
         new("alarm list", "", "Lists all active alarms", "etcdctl alarm list", _ => { },
             context => AlarmAsync(context, "list", new AlarmRequest())),
         new("alarm disarm", "", "Clears all active alarms", "etcdctl alarm disarm", _ => { }, DisarmAsync),
-        new("defrag", "[--cluster]", "Defragments the database of the member at each endpoint. Learners refuse it",
+        new("defrag", "[--cluster]", "Defragments the database of the member at each endpoint",
             "etcdctl defrag --cluster", DefragFlags, DefragAsync),
         new("move-leader", "<memberID|name>",
             "Transfers the leadership to another member; the current leader must be among the endpoints",
@@ -189,8 +189,8 @@ internal static class MaintenanceCommands
             }
             catch (EtcdException error) when (error.Kind == EtcdErrorKind.NotSupportedForLearner)
             {
-                // A learner refuses to list the members, which looking up a name needs. It cannot be the leader, so try the next
-                // endpoint.
+                // Go etcd's learner refuses to list the members, which looking up a name needs. It cannot be the leader, so try
+                // the next endpoint.
                 continue;
             }
 
