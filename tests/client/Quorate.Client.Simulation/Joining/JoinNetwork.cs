@@ -85,7 +85,7 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
         ({ IsReady: true }, Describe) => Unavailable("it has data"),
         (_, Describe) => null,
         (not { IsReady: true }, _) => Unavailable("it serves no gRPC"),
-        ({ IsLearner: true }, _) => Unavailable(EtcdErrors.NotSupportedForLearner.Message),
+        _ when machine.RefusesAsLearner => Unavailable(EtcdErrors.NotSupportedForLearner.Message),
         _ => null,
     };
 

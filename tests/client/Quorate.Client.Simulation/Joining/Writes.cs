@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Quorate.Client.Simulation.Core;
 using Quorate.Protocol;
-using Quorate.Server.Replication;
 using Quorate.Simulation.Clients;
 using Quorate.Simulation.Cluster;
 
@@ -43,7 +42,7 @@ internal sealed class Writes(Site site)
             string key = $"{name}/{number}";
             try
             {
-                if (caller.Pick() is IMember { IsLearner: false } member)
+                if (caller.Pick() is { } member)
                 {
                     await caller.Propose<PutResponse>(member, new() { Put = new() { Key = ByteString.CopyFromUtf8(key) } });
                     Acknowledged.Add(key);

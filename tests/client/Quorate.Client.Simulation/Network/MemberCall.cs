@@ -70,7 +70,7 @@ internal sealed class MemberCall(World world, Etcd etcd, Machine machine, bool w
         await _previous;
         try
         {
-            if (_member.IsLearner && request is not (StatusRequest or ContactListRequest))
+            if (machine.RefusesAsLearner && request is not (StatusRequest or ContactListRequest))
             {
                 throw EtcdErrors.NotSupportedForLearner;
             }

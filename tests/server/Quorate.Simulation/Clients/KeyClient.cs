@@ -38,6 +38,7 @@ internal sealed class KeyClient(ClusterOfMachines cluster, int number, Random ra
             await DoAsync(member, operation);
             operation.Answered = cluster.Scheduler.Now;
             cluster.Answered++;
+            cluster.AnsweredByLearners += member.IsLearner ? 1 : 0;
             return true;
         }
         catch (Exception error) when (Caller.IsExpected(error))

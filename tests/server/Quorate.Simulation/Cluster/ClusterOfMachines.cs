@@ -59,6 +59,8 @@ public sealed class ClusterOfMachines
 
     public long Answered { get; set; }
 
+    public long AnsweredByLearners { get; set; }
+
     public long Unanswered { get; set; }
 
     /// <summary>If true, clients send no new requests.</summary>
@@ -130,7 +132,7 @@ public sealed class ClusterOfMachines
             }
             catch (Exception error) when (Caller.IsExpected(error))
             {
-                // The linearizable read can fail although the member reports a leader: a learner may not know that the leader has
+                // The linearizable read can fail although the member reports a leader: it may not know yet that the leader has
                 // stepped down.
             }
         }

@@ -86,6 +86,9 @@ public sealed partial class Machine
 
     public bool IsServing => IsUp && !IsPaused && !IsWiped && _member is { IsReady: true };
 
+    /// <summary>Whether its member is a learner that imitates Go etcd, and so refuses the calls of the client library.</summary>
+    public bool RefusesAsLearner => LeadsLikeGo(Number) && _member is { IsLearner: true };
+
     /// <summary>Whether peers take a machine for Go etcd when it leads.</summary>
     public static bool LeadsLikeGo(int number) => number % 4 == 2;
 
@@ -211,6 +214,7 @@ public sealed partial class Machine
         SnapshotCount = _cluster.Settings.SnapshotCount,
         SnapshotCatchUpEntries = _cluster.Settings.CatchUpEntries,
         StrictReconfigCheck = _cluster.Settings.StrictReconfiguration,
+        MaxLearners = _cluster.Settings.Replicas + 1,
         MaxEntryBytes = Settings.EntryBytes,
         MaxInflightMessages = _cluster.Settings.Window,
         DivergenceMode = _cluster.Settings.ComparesKeys ? DivergenceMode.Stop : DivergenceMode.Off,

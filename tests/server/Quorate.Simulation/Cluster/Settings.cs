@@ -62,6 +62,9 @@ public sealed record Settings
     /// <summary>Whether the leader logs the remaining time of leases every few seconds.</summary>
     public bool CheckpointsLeases { get; init; }
 
+    /// <summary>The number of learners that join before the faults begin, and that nobody promotes.</summary>
+    public int Replicas { get; init; }
+
     public Version LastVersion => FirstVersion == s_newest ? s_newest : new Version(3, FirstVersion.Minor + 1);
 
     public static Settings Draw(Random random)
@@ -109,10 +112,10 @@ public sealed record Settings
 
     /// <summary>Returns the settings of a run that makes its own faults: it changes limits, and stops members.</summary>
     public Settings ForMemory() =>
-        this with { Machines = Math.Min(Machines + 1, 5), ComparesKeys = false, Faults = new HashSet<FaultKind>() };
+        this with { Machines = Math.Min(Machines + 1, 5), Replicas = 0, ComparesKeys = false, Faults = new HashSet<FaultKind>() };
 
     public override string ToString() =>
-        $"{Machines} machines, {Clients} clients, {Keys} keys, {Duration.TotalSeconds} s, "
+        $"{Machines} machines, {Replicas} replicas, {Clients} clients, {Keys} keys, {Duration.TotalSeconds} s, "
         + $"election {ElectionTimeout.TotalMilliseconds} ms, "
         + $"pre-vote {PreVote}{(MixedPreVote ? " mixed" : "")}, "
         + $"snapshots every {SnapshotCount} keeping {CatchUpEntries}, window {Window}, "

@@ -18,6 +18,7 @@ internal sealed class Batch(RunOptions options, int first, int seeds, TimeSpan t
     private readonly SortedDictionary<FaultKind, long> _faults = [];
     private long _events;
     private long _answered;
+    private long _answeredByLearners;
     private long _unanswered;
     private long _revisions;
     private long _elections;
@@ -47,7 +48,7 @@ internal sealed class Batch(RunOptions options, int first, int seeds, TimeSpan t
         }
 
         Console.WriteLine($"{_done} seeds in {_watch.Elapsed.TotalSeconds:f0} s: {Simulated}");
-        Console.WriteLine($"{_events} events, {_answered} calls answered, {_unanswered} not, "
+        Console.WriteLine($"{_events} events, {_answered} calls answered ({_answeredByLearners} by learners), {_unanswered} not, "
             + $"{_revisions} revisions, {_elections} leaders, {_grants} locks granted");
         Console.WriteLine($"messages: lost {_lost}, doubled {_doubled}, held up {_late}, made garbage {_garbage}");
         Console.WriteLine("faults: " + string.Join(", ", _faults.Select(pair => $"{pair.Key} {pair.Value}")));
@@ -86,6 +87,7 @@ internal sealed class Batch(RunOptions options, int first, int seeds, TimeSpan t
         ClusterOfMachines cluster = run.Cluster;
         _events += cluster.Scheduler.Events;
         _answered += cluster.Answered;
+        _answeredByLearners += cluster.AnsweredByLearners;
         _unanswered += cluster.Unanswered;
         _revisions += cluster.Truth.Count;
         _elections += cluster.Invariants.Elections;

@@ -31,6 +31,7 @@ public sealed partial class SimulatedRun
             FirstVersion = Settings.DrawVersion(new Random(~options.Seed)),
             ComparesKeys = options.Seed % 3 == 0,
             CheckpointsLeases = options.Seed % 2 == 0,
+            Replicas = Math.Max(0, (options.Seed % 5) - 2),
         };
         _onlyLocks = options.OnlyLocks;
         settings = _onlyLocks ? settings.ForLocks() : settings;
@@ -68,6 +69,7 @@ public sealed partial class SimulatedRun
         try
         {
             StartCluster();
+            AddReplicas();
             if (_memory is not null)
             {
                 _memory.Run();
@@ -110,6 +112,7 @@ public sealed partial class SimulatedRun
                 // Wait for convergence again, because a delayed membership change may have taken effect during the previous
                 // check.
                 CheckConvergence();
+                CutOffLearners();
                 InjectLastFault();
             }
 
