@@ -75,17 +75,32 @@ public sealed class StatusCodeTests
         return await FinishAsync([.. streams, .. CallAll(side, s_requiresLeader), .. CallAll(side, [])]);
     }
 
+    /// <summary>Go's learner refuses clients. Quorate's must answer as the voter beside Go's learner does.</summary>
     private static async Task<Answers> LearnAsync(TestCluster cluster)
     {
         using var calls = new Connection(cluster.Members[0]);
         var learner = new ClusterMember("learner", Host.Loopback(), cluster.Members[0].Executable);
         learner.ExtraArguments.AddRange(cluster.Members[0].ExtraArguments);
+        learner.ExtraArguments.Add("--election-timeout=10000"); // On a busy machine, it would give up its leader.
         cluster.Members.Add(learner);
         await calls.Cluster.MemberAddAsync(new MemberAddRequest { PeerURLs = { learner.Host.PeerUrl }, IsLearner = true });
         learner.Start(cluster.InitialCluster, "existing");
         await learner.Program!.PrintedAsync("serving client traffic");
         using var side = new RightsSide(learner);
-        return await FinishAsync([.. CallAll(side, [])]);
+        if (learner.Executable == Programs.Etcd)
+        {
+            return await CallInTurnAsync(side);
+        }
+
+        foreach ((string method, Task<string> answer) in await FinishAsync([.. CallAll(side, [])]))
+        {
+            bool isRefused = (await answer).EndsWith("rpc not supported for learner", StringComparison.Ordinal);
+            Assert.True(isRefused != (method.Split('/')[^1] is "Status" or "Snapshot") || method.EndsWith("/RangeStream",
+                StringComparison.Ordinal), $"Go's learner answers {method} with {await answer}");
+        }
+
+        using var voter = new RightsSide(cluster.Members[0]);
+        return await CallInTurnAsync(voter);
     }
 
     /// <summary>A stopping member accepts no connection, so only calls that were open before can tell a difference.</summary>
@@ -116,10 +131,15 @@ public sealed class StatusCodeTests
         // A member of Quorate would clear an alarm with its own ID, because it has space.
         await calls.Maintenance.AlarmAsync(
             new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace, MemberID = 77 });
+        return await CallInTurnAsync(side);
+    }
+
+    /// <summary>Calls that have effects must reach both sides in the same order.</summary>
+    private static async Task<Answers> CallInTurnAsync(RightsSide side)
+    {
         Answers answers = [];
         foreach ((string, Task<string>) call in CallAll(side, []))
         {
-            // These calls have effects, so both sides must get them in the same order.
             answers.AddRange(await FinishAsync([call]));
         }
 

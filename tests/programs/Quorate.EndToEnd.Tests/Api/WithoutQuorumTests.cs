@@ -77,9 +77,9 @@ public sealed class WithoutQuorumTests
         Assert.Contains("[-]linearizable_read failed: etcdserver: request timed out\n", await ready.Content.ReadAsStringAsync());
     }
 
-    /// <summary>The learner must still serve serializable reads, and can be promoted once it has caught up.</summary>
+    /// <summary>etcd's learner refuses these calls. What tells operators that it is a learner is as in etcd.</summary>
     [Fact]
-    public async Task A_learner_rejects_writes_and_linearizable_reads()
+    public async Task A_learner_serves_writes_and_linearizable_reads_but_is_not_ready()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
         using var calls = new Connection(cluster.Members[0]);
@@ -90,27 +90,19 @@ public sealed class WithoutQuorumTests
             new MemberAddRequest { PeerURLs = { learner.Host.PeerUrl }, IsLearner = true })).Member.ID;
         learner.Start(cluster.InitialCluster, "existing");
         using var its = new Connection(learner);
-        await Eventually.HoldsAsync(async () =>
-            {
-                try
-                {
-                    return (await its.Kv.RangeAsync(new RangeRequest { Key = s_key, Serializable = true })).Count == 1;
-                }
-                catch (RpcException)
-                {
-                    return false;
-                }
-            },
-            () => $"the learner does not serve: {learner.Program!.Output}");
-        (int, string) refused = (9, "etcdserver: rpc not supported for learner");
-        Assert.Equal(refused, await Outcome(its.Kv.RangeAsync(new RangeRequest { Key = s_key })));
-        Assert.Equal(refused, await Outcome(its.Kv.PutAsync(new PutRequest { Key = s_key })));
-        Assert.Equal(refused, await Outcome(its.Cluster.MemberListAsync(new MemberListRequest())));
+        await cluster.HealthyAsync();
+        long written = (await its.Kv.PutAsync(new PutRequest { Key = s_key })).Header.Revision;
+        Assert.Equal(written, (await calls.Kv.RangeAsync(new RangeRequest { Key = s_key })).Kvs[0].ModRevision);
+        written = (await calls.Kv.PutAsync(new PutRequest { Key = s_key })).Header.Revision;
+        Assert.Equal(written, (await its.Kv.RangeAsync(new RangeRequest { Key = s_key })).Kvs[0].ModRevision);
+        MemberListResponse list = await its.Cluster.MemberListAsync(new MemberListRequest { Linearizable = true });
+        Assert.Equal(id, Assert.Single(list.Members, member => member.IsLearner).ID);
         Assert.True((await its.Maintenance.StatusAsync(new StatusRequest())).IsLearner);
         using AsyncServerStreamingCall<SnapshotResponse> snapshot = its.Maintenance.Snapshot(new SnapshotRequest());
         Assert.True(await snapshot.ResponseStream.MoveNext(CancellationToken.None));
         using var http = new HttpClient { BaseAddress = new Uri(learner.Host.ClientUrl) };
         Assert.Equal("{\"health\":\"true\",\"reason\":\"\"}", await http.GetStringAsync("/health"));
+        Assert.Contains("\netcd_server_is_learner 1\n", await http.GetStringAsync("/metrics"));
         using HttpResponseMessage ready = await http.GetAsync("/readyz");
         Assert.Contains("[-]non_learner failed: not supported for learner\n", await ready.Content.ReadAsStringAsync());
 

@@ -23,8 +23,8 @@ public sealed class ConsoleTests
         // other test uses that address.
         await RunAsync(cluster, "otherSite", "joinLine",
             $"add m-voter http://{cluster.Members[0].Host.Address}:2381 voter {NoOtherSite}", "remove m-voter",
-            $"add m-learner {Host.Loopback().PeerUrl} learner --quota-backend-bytes=104857600", "lowestQuota m-learner",
-            "promote m-learner", "remove m-learner",
+            $"add m-learner {Host.Loopback().PeerUrl} learner --quota-backend-bytes=104857600", "promote m-learner",
+            "lowestQuota m-learner", "remove m-learner",
             "columns", "fullDatabase", $"killed {cluster.Members[2].Program!.Id}", "slowCalls m3",
             $"replace m3 m3 {Host.Loopback().PeerUrl} down {NoOtherSite}",
             $"replace m2 m4 {Host.Loopback().PeerUrl} up {NoOtherSite}");

@@ -107,7 +107,7 @@ export async function replace(old, name, url, state, flag) {
   }
 }
 
-/** The "lowest quota" note appears only on the member whose backend quota is lower than that of the others. */
+/** The "lowest quota" note appears only on the voter whose backend quota is lower than that of the others. */
 export async function lowestQuota(name) {
   const page = await open('members');
   await row(page, name).getByText('lowest quota: 105 MB').waitFor();
@@ -155,6 +155,7 @@ export async function promote(name) {
     .locator('progress')
     .evaluate(({ value, max, parentElement }) => ({ value, max, text: parentElement.textContent }));
   assert.ok(max > 1 && (value === max) === (text === 'caught up'), `${text}: ${value} of ${max}`);
+  assert.equal(await page.getByText(/lowest quota|limits the whole/).count(), 0, 'the quota of a learner limits nobody');
   await picture(page, 'members', 640, 1400);
   await button(member, 'Promote').click();
   await member.getByText('voter', { exact: true }).waitFor();

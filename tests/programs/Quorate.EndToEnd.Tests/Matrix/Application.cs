@@ -22,7 +22,9 @@ internal sealed class Application
         {
             "proxy" => BedCluster.ClientUrl(site.Cluster.Admin),
             "haproxy" => $"https://{BedCluster.Balancer}:2379",
-            _ when client is "java" or "python" => $"https://{TestBed.ServiceName}:2379", // Bare gRPC takes only one name.
+
+            // Bare gRPC takes only one name.
+            _ when client is "java" or "python" => $"https://{site.Replica?.DnsName ?? TestBed.ServiceName}:2379",
             _ => string.Join(',', site.Servers.Select(BedCluster.ClientUrl)),
         }]);
     }

@@ -26,7 +26,8 @@ public sealed class ClientMatrixTests
 
         Directory.Delete(Results.Folder, recursive: true);
         await using var ours = new Site(await TestBed.CreateAsync(), Programs.Etcd);
-        await using Site? go = IsFull ? new Site(await TestBed.CreateAsync(), GoEtcd.Newest.Etcd) : null;
+        bool needsGo = IsFull || ClusterEvent.All.Any(each => each.HasGoVoters && events.Contains(each.Name));
+        await using Site? go = needsGo ? new Site(await TestBed.CreateAsync(), GoEtcd.Newest.Etcd) : null;
         Site[] sites = go is null ? [ours] : [ours, go];
         await Task.WhenAll(sites.Select(site => site.StartAsync()));
 
@@ -39,7 +40,8 @@ public sealed class ClientMatrixTests
             for (int round = 1; round <= MaxRounds && cells.Length > 0; round++)
             {
                 TestContext.Current.TestOutputHelper!.WriteLine($"{DateTime.UtcNow:HH:mm:ss} {@event.Name}, round {round}");
-                await Task.WhenAll(sites.Select(site => site.RunAsync(@event, cells)));
+                await Task.WhenAll(sites.Where(site => @event.HasGoVoters ? site == go : IsFull || site == ours)
+                    .Select(site => site.RunAsync(@event, cells)));
                 Results.Write(all, clients);
                 cells = [.. cells.Where(cell => cell.IsWorse && !cell.BreaksPromise)];
             }

@@ -24,6 +24,14 @@ internal sealed record ClusterEvent(string Name, int Breaks, Func<Operator, Task
         new("snapshot", 1, steps => steps.InstallSnapshotAsync()),
         new("certificate", 0, steps => steps.RotateCertificateAsync()),
         new("killed-leader", 1, steps => steps.KillLeaderAsync()) { IsPlanned = false },
+        new("replica", 3, steps => steps.RestartAllAsync()) { Prepare = steps => steps.AddReplicaAsync() },
+
+        // The voters are left alone, because what Go etcd does to clients is not Quorate's fault.
+        new("replica-of-go", 0, steps => steps.WriteLargeValueAsync())
+        {
+            Prepare = steps => steps.AddOurReplicaAsync(),
+            HasGoVoters = true,
+        },
         new("upgrade", 3, steps => steps.RestartAllAsync()) { Prepare = steps => steps.DowngradeAsync() },
     ];
 
@@ -34,6 +42,9 @@ internal sealed record ClusterEvent(string Name, int Breaks, Func<Operator, Task
     /// and so does Quorate, but Go's client logs in only after other errors, or for a new stream.
     /// </summary>
     public bool DeniesCalls { get; private init; }
+
+    /// <summary>Whether the event happens only to the cluster of Go etcd, and judges a member of Quorate in it.</summary>
+    public bool HasGoVoters { get; private init; }
 
     /// <summary>The size of the cluster before the event.</summary>
     public int Members { get; private init; } = 3;

@@ -39,7 +39,7 @@ internal sealed class Operator(Site site)
 
     public async Task RestartAllAsync()
     {
-        foreach (BedHost host in Cluster.Members.Keys.ToArray())
+        foreach (BedHost host in Cluster.Members.Keys.Where(host => host != site.Replica).ToArray())
         {
             await site.Store.WriteBusyKeyAsync(1_000_000); // The signal is to find this event half sent.
             await Cluster.Members[host].StopAsync();
@@ -64,6 +64,7 @@ internal sealed class Operator(Site site)
         {
             Cluster.Launch(host, JoinFlags());
             await Cluster.ServingAsync(host);
+            await Cluster.Members[host].PrintedAsync("this member is a voter of its cluster");
             return;
         }
 
@@ -74,6 +75,29 @@ internal sealed class Operator(Site site)
         await RunAsync($"member promote {await IdOfAsync(host)}", doneError: "can only promote a learner member\n");
         await starting;
     }
+
+    /// <summary>Go's learner refuses clients and is no yardstick, so a fourth voter stands in for it.</summary>
+    public Task AddReplicaAsync() => site.IsQuorate ? AddOurReplicaAsync() : AddReplicaAsync(_ => AddAsync());
+
+    public Task AddOurReplicaAsync() => AddReplicaAsync(host =>
+    {
+        Cluster.Program = Programs.Etcd;
+        Cluster.Launch(host, [.. JoinFlags(), "--join-as-learner"]);
+        Cluster.Program = site.Etcd;
+        return Cluster.ServingAsync(host);
+    });
+
+    public async Task RemoveReplicaAsync()
+    {
+        if (site.Replica is { } host)
+        {
+            await site.StopApplicationsAsync();
+            await RemoveAsync(host);
+            site.Replica = null;
+        }
+    }
+
+    public Task WriteLargeValueAsync() => site.Store.WriteBusyKeyAsync(1_000_000);
 
     /// <summary>Adds a member that votes at once.</summary>
     public async Task AddAsync()
@@ -136,6 +160,14 @@ internal sealed class Operator(Site site)
         await Cluster.Members[leader].KillAsync();
         await site.CatchUpAsync();
         await StartAsync(leader);
+    }
+
+    /// <summary>The applications start anew, so that they connect to the replica at once.</summary>
+    private async Task AddReplicaAsync(Func<BedHost, Task> start)
+    {
+        await site.StopApplicationsAsync();
+        site.Replica = Vacant;
+        await start(site.Replica);
     }
 
     /// <summary>Gives the seat of a follower to the vacant host, and then that of the leader.</summary>

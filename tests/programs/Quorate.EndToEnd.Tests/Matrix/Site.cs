@@ -23,6 +23,9 @@ internal sealed class Site(TestBed bed, string etcd) : IAsyncDisposable
 
     public BedHost ApplicationHost { get; private set; } = null!;
 
+    /// <summary>The member that nobody promotes, during the events that have one.</summary>
+    public BedHost? Replica { get; set; }
+
     public Store Store { get; private set; } = null!;
 
     public async Task StartAsync()
@@ -55,6 +58,7 @@ internal sealed class Site(TestBed bed, string etcd) : IAsyncDisposable
         (string, string)[] wanted = [.. cells.Select(cell => (cell.Client, cell.Route))];
         await Task.WhenAll(_applications.Keys.Except(wanted).Select(StopAsync));
         Operator steps = _operator ??= new Operator(this);
+        await steps.RemoveReplicaAsync();
         await steps.ResizeAsync(@event.Members);
         await @event.Prepare(steps);
         await Task.WhenAll(wanted.Select(PrepareAsync));
@@ -63,7 +67,7 @@ internal sealed class Site(TestBed bed, string etcd) : IAsyncDisposable
         {
             Harm harm = await _applications[(cell.Client, cell.Route)].JudgeAsync();
             await (harm is { EndedWatches: 0, LostLeases: 0 } ? Task.CompletedTask : StopAsync((cell.Client, cell.Route)));
-            (IsQuorate ? cell.OnQuorate : cell.OnGo).Add(harm);
+            (IsQuorate || @event.HasGoVoters ? cell.OnQuorate : cell.OnGo).Add(harm);
         }));
     }
 

@@ -31,7 +31,7 @@ public sealed class JoinUnderLoadTests : IAsyncDisposable
         Members.AddRange(Enumerable.Range(2, 4).Select(number => Create($"m{number}")));
         load.Members = [.. Members];
         Members[1..].ForEach(member => member.Join([Members[0]]));
-        await _cluster.HealthyAsync();
+        await _cluster.VotingAsync();
 
         await AssertWholeAsync(load);
         await voters.AssertSafeAsync(fewest: 1, last: Members);
@@ -50,7 +50,7 @@ public sealed class JoinUnderLoadTests : IAsyncDisposable
             await member.KillAsync();
             Directory.Delete(member.DataDirectory, recursive: true);
             member.Restart();
-            await _cluster.HealthyAsync();
+            await _cluster.VotingAsync();
         }
 
         await AssertWholeAsync(load);
@@ -71,7 +71,7 @@ public sealed class JoinUnderLoadTests : IAsyncDisposable
         }
 
         Members[0].Restart();
-        await _cluster.HealthyAsync();
+        await _cluster.VotingAsync();
         Assert.Contains("took the database of another member", Members[0].Program!.Output);
         await AssertWholeAsync(load);
     }
@@ -130,7 +130,7 @@ public sealed class JoinUnderLoadTests : IAsyncDisposable
         Members.AddRange(names.Select(Create));
         Members.ForEach(member => member.Join(Members));
         await Ctl.To([.. Members]).RunAsync("cluster", "init");
-        await _cluster.HealthyAsync();
+        await _cluster.VotingAsync();
     }
 
     private async Task AssertWholeAsync(WriteLoad load)

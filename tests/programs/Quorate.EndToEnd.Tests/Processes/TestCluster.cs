@@ -69,6 +69,18 @@ public sealed class TestCluster : IAsyncDisposable
         }
     }
 
+    /// <summary>Waits until every member is healthy and votes. One with --join serves clients before that.</summary>
+    public async Task VotingAsync()
+    {
+        await HealthyAsync();
+        foreach (ClusterMember member in Members)
+        {
+            using var connection = new Connection(member);
+            await Eventually.HoldsAsync(async () => !(await connection.Maintenance.StatusAsync(new StatusRequest())).IsLearner,
+                () => $"{member.Name} is not promoted: {member.Program!.Output}");
+        }
+    }
+
     /// <summary>Waits until the cluster has a version. Before that, a joining member cannot tell whether it fits.</summary>
     public async Task VersionDecidedAsync()
     {

@@ -13,6 +13,7 @@ internal sealed class ControlPlane : IAsyncDisposable
 {
     private readonly List<RunningProgram> _programs = [];
     private readonly HttpClient _http;
+    private string[] _serverFlags = [];
 
     private ControlPlane(string address) => _http = new HttpClient(new SocketsHttpHandler
     {
@@ -77,7 +78,7 @@ internal sealed class ControlPlane : IAsyncDisposable
             current-context: c
             """);
         var plane = new ControlPlane(address) { AccessFlag = $"--kubeconfig={access}", CacheFolder = $"{folder}/cache" };
-        plane.Start("kube-apiserver",
+        plane._serverFlags =
         [
             .. storeFlags,
             $"--bind-address={address}", "--advertise-address=192.168.10.109", "--secure-port=6443",
@@ -86,12 +87,24 @@ internal sealed class ControlPlane : IAsyncDisposable
             $"--service-account-key-file={keys}/sa.pub", $"--service-account-signing-key-file={keys}/sa.key",
             $"--token-auth-file={tokens}", "--authorization-mode=AlwaysAllow",
             "--disable-admission-plugins=ServiceAccount,TaintNodesByCondition",
-        ]);
+        ];
+        plane.Start("kube-apiserver", plane._serverFlags);
         await plane.ReadyAsync();
         return plane;
     }
 
     public Task ReadyAsync() => UntilAsync(() => IsAsync("/readyz"), seconds: 120);
+
+    /// <summary>Starts all programs again, with other etcd endpoints.</summary>
+    public async Task MoveToAsync(string endpoints)
+    {
+        const string Servers = "--etcd-servers=";
+        await EndProgramsAsync();
+        Start("kube-apiserver",
+            [.. _serverFlags.Select(flag => flag.StartsWith(Servers, StringComparison.Ordinal) ? Servers + endpoints : flag)]);
+        await ReadyAsync();
+        StartControllers();
+    }
 
     /// <summary>Starts the controller manager and the scheduler. The API server must be ready.</summary>
     public void StartControllers()
@@ -174,10 +187,17 @@ internal sealed class ControlPlane : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         _http.Dispose();
+        await EndProgramsAsync();
+    }
+
+    private async Task EndProgramsAsync()
+    {
         foreach (RunningProgram program in Enumerable.Reverse(_programs))
         {
             await program.DisposeAsync();
         }
+
+        _programs.Clear();
     }
 
     private void Start(string program, params string[] flags) => _programs.Add(RunningProgram.Start(Find(program), flags));

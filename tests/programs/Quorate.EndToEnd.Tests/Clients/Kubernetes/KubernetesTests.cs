@@ -5,8 +5,8 @@ namespace Quorate.EndToEnd.Tests.Clients.Kubernetes;
 
 /// <summary>
 /// Runs a Kubernetes control plane on a three-member cluster, and creates and deletes pods. Meanwhile, the test kills one member,
-/// replaces another, and restores a backup. No data may be lost, and the API server's watch cache must agree with etcd. The
-/// environment variable QUORATE_PODS sets the number of pods.
+/// replaces another, and restores a backup. No data may be lost, and the API server's watch cache must agree with etcd. At the
+/// end, a replica becomes the API server's only endpoint. The environment variable QUORATE_PODS sets the number of pods.
 /// </summary>
 [Interop]
 public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
@@ -73,6 +73,14 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
             await plane.HasPodsAsync(pods);
             Assert.Equal(saved, await plane.PodsAsync(""));
             await AssertSameAsync(plane, ctl, pods);
+
+            // The API server knows only a learner that nobody promotes, and a voter dies behind it.
+            await AddAsync(members, "replica", Host.Loopback(), staysLearner: true);
+            await plane.MoveToAsync(members[^1].ClientUrl);
+            await plane.ScaleAsync(pods + 20);
+            await members[0].Program!.KillAsync();
+            await AssertSameAsync(plane, ctl, pods + 20);
+            Assert.Contains($"{members[^1].ClientUrl}, true", await ctl.RunAsync("member", "list"), StringComparison.Ordinal);
             output.WriteLine($"{pods} to {2 * pods} pods");
         }
         finally
@@ -95,9 +103,9 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
 
     /// <summary>
     /// Adds a member as kubeadm does. The first member creates the cluster. Each later member joins as a learner and is then
-    /// promoted.
+    /// promoted, unless it is to stay one.
     /// </summary>
-    private async Task AddAsync(List<ManifestMember> members, string name, Host host)
+    private async Task AddAsync(List<ManifestMember> members, string name, Host host, bool staysLearner = false)
     {
         ManifestMember member = await ManifestMember.CreateAsync(name, host, _folder, Programs.Etcd);
         if (members.Count > 0)
@@ -107,7 +115,8 @@ public sealed class KubernetesTests(ITestOutputHelper output) : IDisposable
             member.Join(members);
 
             // The output of "member add" pads a member ID of fewer than 16 digits with leading spaces.
-            await StartLearnerAsync(member, ctl, added.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1]);
+            string id = added.Split(' ', StringSplitOptions.RemoveEmptyEntries)[1];
+            await (staysLearner ? member.StartAsync(staysLearner) : StartLearnerAsync(member, ctl, id));
         }
         else
         {

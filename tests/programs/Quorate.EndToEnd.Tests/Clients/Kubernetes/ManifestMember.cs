@@ -72,7 +72,8 @@ internal sealed class ManifestMember(string name, Host host, string folder, stri
     ];
 
     /// <summary>Starts the member, and waits until all probes of the manifest succeed.</summary>
-    public async Task StartAsync()
+    /// <param name="staysLearner">Whether to leave out /readyz, which a learner fails.</param>
+    public async Task StartAsync(bool staysLearner = false)
     {
         Program = RunningProgram.Start(program, _flags);
         using var http = new HttpClient();
@@ -80,7 +81,8 @@ internal sealed class ManifestMember(string name, Host host, string folder, stri
             {
                 try
                 {
-                    await Task.WhenAll(probes.Select(path => http.GetStringAsync(new Uri($"http://{host.Address}:2381{path}"))));
+                    await Task.WhenAll(probes.Where(path => !staysLearner || path != "/readyz")
+                        .Select(path => http.GetStringAsync(new Uri($"http://{host.Address}:2381{path}"))));
                     return true;
                 }
                 catch (HttpRequestException)
