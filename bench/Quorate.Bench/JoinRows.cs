@@ -51,12 +51,14 @@ internal sealed class JoinRows(ServerUnderTest server) : IDisposable
         return measure(rows);
     }
 
-    /// <summary>Whether a member serves a linearizable read, which a learner refuses.</summary>
+    /// <summary>Whether a member serves a linearizable read and is no longer a learner.</summary>
     private static bool Votes(string address)
     {
         try
         {
-            return ServerUnderTest.Ask(address, Requests.MemberList, new MemberListRequest { Linearizable = true }) is not null;
+            return ServerUnderTest.Ask(address, Requests.MemberList, new MemberListRequest { Linearizable = true }) is { } list
+                && MemberListResponse.Parser.ParseFrom(list) is var response
+                && response.Members.Any(member => member.ID == response.Header.MemberId && !member.IsLearner);
         }
         catch (Exception error) when (error is SocketException or IOException)
         {

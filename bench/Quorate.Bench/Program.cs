@@ -32,7 +32,7 @@ args = chart is null ? args : args[2..];
 Row[] known =
 [
     .. GoRows.All, .. Rows.All, .. ProcessRows.All, .. FailoverRows.All, .. JoinRows.All, .. TenantRows.All, .. FleetRows.All,
-    .. ObservingRows.All, .. MaintenanceRows.All, .. ListRows.All, .. ApiServerRows.All, .. ScaleRows.All,
+    .. ObservingRows.All, .. MaintenanceRows.All, .. ListRows.All, .. ApiServerRows.All, .. ScaleRows.All, ReplicaRow.Row,
 ];
 if (args.Length < 2 || args[0] is "--tls" or "--profile" or "--chart" or "--round-trips")
 {
@@ -80,7 +80,8 @@ Row[] rows = [.. known.Where(row => names.Contains(row.Name) || (names.Contains(
 var duration = TimeSpan.FromSeconds(args.Length > 3 ? double.Parse(args[3]) : 5);
 if (args[0] == "--attach")
 {
-    if (rows.FirstOrDefault(row => row.Group == Group.Authenticated || ScaleRows.All.Contains(row)) is { } intrusive)
+    if (rows.FirstOrDefault(row => row.Group == Group.Authenticated || ScaleRows.All.Contains(row) || row == ReplicaRow.Row)
+        is { } intrusive)
     {
         Console.Error.WriteLine($"{intrusive.Name} needs a cluster of its own");
         return 2;

@@ -45,6 +45,13 @@ public sealed partial class ServerUnderTest : IDisposable
         _processes.Add(Process.GetProcessById(processId));
     }
 
+    /// <summary>Some members whose processes belong to the caller.</summary>
+    public ServerUnderTest(IEnumerable<Process> processes, IReadOnlyList<string> addresses)
+    {
+        Addresses = addresses;
+        _processes.AddRange(processes);
+    }
+
     public IReadOnlyList<string> Addresses { get; }
 
     public IEnumerable<int> ProcessIds => _processes.Select(process => process.Id);
@@ -158,6 +165,8 @@ public sealed partial class ServerUnderTest : IDisposable
         _ = kill(_processes[member].Id, signal);
         _processes[member].WaitForExit();
     }
+
+    public static void Suspend(Process member) => _ = kill(member.Id, Signal.Stop);
 
     /// <summary>Starts a member that has ended, without waiting for it.</summary>
     public Process StartAgain(int member)
