@@ -38,6 +38,8 @@ public sealed class CheckedCallRunnerTests
         cluster.Until(() => learner.Running.IsReady);
         VirtualServices ofFollower = new(follower), ofLearner = new(learner);
 
+        // Only the first compaction succeeds.
+        Assert.Equal((0, ""), Call(ofLearner, "/v3/kv/compaction"));
         Assert.All(RpcMethod.All.Values.Where(method => !method.IsLongLived).SelectMany(method => method.Paths), path =>
             Assert.Equal(Call(ofFollower, path), Call(ofLearner, path)));
 

@@ -103,7 +103,7 @@ public sealed class ReplicaTests : IDisposable
             DataDirectory = Path.Combine(_directory.FullName, name),
             ListenClientUrls = ["http://127.0.0.1:0"],
             ListenPeerUrls = ["http://127.0.0.1:0"],
-            Join = [.. cluster?.ClientUrls ?? []],
+            Join = cluster is null ? null : [.. cluster.ClientUrls],
             JoinsAsLearner = cluster is not null,
             Flags = { ["unsafe-no-fsync"] = "true", ["bcrypt-cost"] = "4" },
         };
