@@ -150,7 +150,10 @@ internal sealed class Applier : Worker
     /// </summary>
     public void Capture(Action<CapturedState> use) => Call(() => _batches.Capture(use));
 
-    /// <summary>Applies everything queued and commits it. Only for a clean stop, after the loop has ended.</summary>
+    /// <summary>
+    /// Applies what is queued and commits it. Only for a clean stop, after the loop has ended. Entries that wait for a compaction
+    /// are left to the next start, which finds them in the log.
+    /// </summary>
     public void Finish()
     {
         Work();
@@ -192,14 +195,16 @@ internal sealed class Applier : Worker
 
     protected override void Work()
     {
-        while (!WaitsForCommitter && !IsHeldBack() && _queue.TryDequeue(out object? next))
+        while (!WaitsForCommitter && !IsHeldBack() && _queue.TryPeek(out object? next)
+            && !(next is IReadOnlyList<Entry> && _compaction.HoldsEntries))
         {
             BeginStep();
             _isApplying = next is not Action;
+            bool isDone = true;
             switch (next)
             {
                 case IReadOnlyList<Entry> entries:
-                    Apply(entries);
+                    isDone = Apply(entries);
                     break;
                 case Snapshot snapshot:
                     InstallNow(snapshot);
@@ -210,6 +215,11 @@ internal sealed class Applier : Worker
             }
 
             _isApplying = false;
+            if (isDone)
+            {
+                _queue.TryDequeue(out _);
+            }
+
             if (_compaction.IsUrgent)
             {
                 _compaction.StepIfDue();
@@ -250,11 +260,13 @@ internal sealed class Applier : Worker
         Inbox.Post(new LoopEvent(LoopEventKind.Applied, metadata.Index));
     }
 
-    private void Apply(IReadOnlyList<Entry> entries)
+    /// <summary>Returns false if some of the entries have to wait for a compaction. A later call skips the others.</summary>
+    private bool Apply(IReadOnlyList<Entry> entries)
     {
         bool mattersToCore = false;
         long cost = 0, bytes = 0, start = _time.GetTimestamp();
-        for (int index = 0; index < entries.Count; index++)
+        int index = 0;
+        for (; index < entries.Count && !_compaction.HoldsEntries; index++)
         {
             Entry entry = entries[index];
             if (entry.Index <= _applied)
@@ -288,6 +300,7 @@ internal sealed class Applier : Worker
         ReleaseApplied(_finished);
         Inbox.PostApplied(_applied, new AppliedBatch(cost, _newestProposal, end), isUrgent: mattersToCore);
         _snapshots.SaveIfDue(_applied, bytes);
+        return index == entries.Count;
     }
 
     /// <summary>Applies one entry. Returns true if the member loop has to handle the result at once.</summary>

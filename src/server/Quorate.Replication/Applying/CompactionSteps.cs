@@ -35,6 +35,14 @@ internal sealed class CompactionSteps(MemberContext local, ReplicatedState store
     /// <summary>Whether memory is so short that the steps must not wait until no entries are queued.</summary>
     public bool IsUrgent => (HasWork || _keyspace.IsCompacting) && _keyspace.Packer.IsUrgent;
 
+    /// <summary>
+    /// Whether entries must wait for the running compaction, because their keys could exhaust the memory before it has freed any.
+    /// That happens to a member that catches up, or is smaller than the others. A whole cluster that is full does not wait: it
+    /// refuses writes below this size, and no entry adds keys during its alarm.
+    /// </summary>
+    public bool HoldsEntries => _keyspace.IsCompacting && !stores.Alarms.HasNoSpace
+        && local.Options.Heap.DataBytes >= local.Options.Heap.DataCapacity;
+
     /// <summary>The time until the next step may run; negative if it is overdue.</summary>
     public TimeSpan DueIn => s_pause - _time.GetElapsedTime(_lastStep);
 
