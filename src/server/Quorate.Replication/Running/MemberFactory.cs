@@ -5,6 +5,7 @@ using Quorate.Mvcc.Backing;
 using Quorate.Raft;
 using Quorate.Replication.Context;
 using Quorate.Replication.Starting;
+using Quorate.Replication.Upkeep.Alarms;
 using Quorate.Server.Replication;
 using Quorate.Storage;
 using Quorate.Storage.Files;
@@ -35,7 +36,23 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
 
     public Task<BootstrapResult> OpenAsync(CancellationToken cancellation) => UseAsync(opened => opened, cancellation);
 
-    public Task<(MemberParts Parts, BootstrapResult Start)> CreateAsync(CancellationToken cancellation) => UseAsync(start =>
+    public async Task<(MemberParts Parts, BootstrapResult Start)> CreateAsync(CancellationToken cancellation)
+    {
+        (MemberParts parts, BootstrapResult start) = await UseAsync(Create, cancellation).ConfigureAwait(false);
+        await UpgradeMemoryCheck.RunAsync(parts.Local, parts.ReplicatedState.Keyspace, cancellation).ConfigureAwait(false);
+        _opened = null;
+        return (parts, start);
+    }
+
+    /// <summary>Closes the log and the database, unless <see cref="CreateAsync"/> has handed them to a member.</summary>
+    public void Dispose()
+    {
+        _opened?.Wal.Dispose();
+        _opened?.Backend.Dispose();
+        _opened = null;
+    }
+
+    private (MemberParts, BootstrapResult) Create(BootstrapResult start)
     {
         var local = new MemberContext(start.Id, Options, start.Cluster, start.Lineage, _log)
         {
@@ -45,16 +62,7 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
         var parts = new MemberParts(local, start);
         LowDiskWalTrimmer.Shorten(Options.Files, Options.LogDirectory, start.Wal, start.Snapshots,
             () => parts.Workers.Applier.Describe().ToSnapshot(), start.HardState);
-        _opened = null;
         return (parts, start);
-    }, cancellation);
-
-    /// <summary>Closes the log and the database, unless <see cref="CreateAsync"/> has handed them to a member.</summary>
-    public void Dispose()
-    {
-        _opened?.Wal.Dispose();
-        _opened?.Backend.Dispose();
-        _opened = null;
     }
 
     private async Task<T> UseAsync<T>(Func<BootstrapResult, T> step, CancellationToken cancellation)

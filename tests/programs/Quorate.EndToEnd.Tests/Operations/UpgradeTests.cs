@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Google.Protobuf;
 using Quorate.Client;
 using Quorate.EndToEnd.Tests.Processes;
 
@@ -27,14 +28,28 @@ public sealed class UpgradeTests : IDisposable
 
     private static string Previous => Environment.GetEnvironmentVariable("QUORATE_PREVIOUS") ?? Current;
 
+    /// <summary>Only another release can have another limit for the data, so only then is the memory filled.</summary>
+    public static TheoryData<bool> Fillings => Previous == Current ? [false] : [false, true];
+
     public void Dispose() => _folder.Delete(recursive: true);
 
-    [Fact]
-    public async Task A_rolling_upgrade_and_a_rollback_keep_every_acknowledged_write_in_the_cluster_and_in_its_backup()
+    [Theory]
+    [MemberData(nameof(Fillings))]
+    public async Task A_rolling_upgrade_and_a_rollback_keep_every_acknowledged_write_in_the_cluster_and_in_its_backup(
+        bool isNearlyFull)
     {
-        // With few entries kept, a member that was down also needs a snapshot from the other version.
-        await using TestCluster cluster = await TestCluster.StartAsync([.. Enumerable.Repeat(Path.Combine(Previous, "etcd"), 3)],
-            "--bcrypt-cost=4", "--snapshot-count=100", "--snapshot-catchup-entries=50");
+        await using TestCluster cluster = await TestCluster.StartAsync(Host.Loopbacks(3),
+            [.. Enumerable.Repeat(Path.Combine(Previous, "etcd"), 3)], member =>
+            {
+                // With few entries kept, a member that was down also needs a snapshot from the other version.
+                member.ExtraArguments.AddRange(["--bcrypt-cost=4", "--snapshot-count=100", "--snapshot-catchup-entries=50"]);
+                if (isNearlyFull)
+                {
+                    member.Variables["DOTNET_GCTotalPhysicalMemory"] = $"{256 << 20:x}";
+                    member.Variables["DOTNET_GCHeapHardLimit"] = $"{192 << 20:x}";
+                }
+            });
+        await (isNearlyFull ? FillAsync(cluster.Members[0]) : Task.CompletedTask);
         await EnableAuthenticationAsync(cluster);
         await using var backup = new RunningBackup(_folder.FullName, $"--endpoints={Ctl.EndpointsOf(cluster.Members)}", AsRoot)
         {
@@ -83,6 +98,22 @@ public sealed class UpgradeTests : IDisposable
         Password = Password,
         CallTimeout = TimeSpan.FromSeconds(30),
     });
+
+    /// <summary>Adds keys that cannot be packed, until they take 92 % of the limit that the member reports.</summary>
+    private static async Task FillAsync(ClusterMember member)
+    {
+        using var calls = new Connection(member);
+        var random = new Random(1);
+        string url = member.Host.ClientUrl;
+        double left = 0.08 * await Metric.ReadAsync(url, "quorate_memory_data_limit_bytes");
+        while (await Metric.ReadAsync(url, "quorate_memory_headroom_bytes") > left)
+        {
+            var txn = new Protocol.TxnRequest();
+            txn.Success.Add(Enumerable.Range(0, 128).Select(_ =>
+                new Protocol.RequestOp { RequestPut = new() { Key = ByteString.CopyFromUtf8(random.GetHexString(4000)) } }));
+            await calls.Kv.TxnAsync(txn, deadline: Connection.Within(60));
+        }
+    }
 
     private static async Task EnableAuthenticationAsync(TestCluster cluster)
     {

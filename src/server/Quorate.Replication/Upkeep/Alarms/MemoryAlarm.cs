@@ -31,7 +31,7 @@ internal sealed class MemoryAlarm(MemberContext local, Applier applier, Proposer
     /// A voter has room if its data is below this share of its limit. The gap keeps the alarm from coming and going with each
     /// write.
     /// </summary>
-    private const double ClearShare = 0.95;
+    public const double ClearShare = 0.95;
 
     private static readonly TimeSpan s_askInterval = TimeSpan.FromSeconds(1);
 
@@ -123,8 +123,7 @@ internal sealed class MemoryAlarm(MemberContext local, Applier applier, Proposer
             : $"take {fullness * 100:0} % of their memory";
         string outcome = (_stores.Alarms.HasNoMemory, _heap.QuorumLimit > _heap.DataCapacity) switch
         {
-            (true, true) when _voters.HasOldVoter => "Voters on 0.6.0 refuse writes when any member is full. That "
-                + "release also allowed more data, so if you have just upgraded this member, you can roll it back",
+            (true, true) when _voters.HasOldVoter => "Voters on 0.6.0 refuse writes when any member is full",
             (false, true) => "The others have more, so writes continue, and this member will stop soon after it is full",
             _ => "Writes are refused when no quorum has room",
         };

@@ -76,7 +76,7 @@ internal sealed class VoterMemory(MemberContext local)
         return new Survey(own, room, hasOldVoter, allAnswered);
     }
 
-    private static bool IsOld(ContactListResponse? report) =>
+    public static bool IsOld(ContactListResponse? report) =>
         report is { DataLimit: > 0, HasPackableBytes: false, KnowsLeader: true, IsStarting: false };
 
     private static long LimitOf(RemoteCluster told) => told.Report is { DataLimit: > 0 and long limit } ? limit : Unlimited;
