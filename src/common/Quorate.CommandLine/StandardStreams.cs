@@ -7,7 +7,7 @@ namespace Quorate.CommandLine;
 /// "etcdctl put k &lt;&amp;-". The next files that it opens then get the descriptors 0, 1 or 2. A read from standard input could
 /// wait forever, and log messages could be written into a database.
 /// </summary>
-public static unsafe partial class StandardStreams
+public static partial class StandardStreams
 {
     private const int Count = 3;
     private const int GetFlags = 1;
@@ -21,18 +21,17 @@ public static unsafe partial class StandardStreams
     /// </summary>
     public static void EnsureOpen()
     {
-        const string Program = "/proc/self/exe", Arguments = "/proc/self/cmdline", Nothing = "/dev/null";
+        const string Nothing = "/dev/null";
 
         // Streams that the program has inherited are never "close on exec". A file with that mark was opened later by .NET, so
         // the stream was missing.
         int[] missing = !OperatingSystem.IsLinux() ? []
             : [.. Enumerable.Range(0, Count).Where(file => Control(file, GetFlags) is -1 or ClosedOnExecute)];
-        if (missing.Length == 0 || !File.Exists(Arguments))
+        if (missing.Length == 0 || !ProcessRestarter.IsPossible)
         {
             return;
         }
 
-        byte[] line = File.ReadAllBytes(Arguments);
         int nothing = Open(Nothing, ReadAndWrite);
         foreach (int file in missing)
         {
@@ -44,22 +43,8 @@ public static unsafe partial class StandardStreams
             _ = Close(nothing);
         }
 
-        fixed (byte* text = line)
-        {
-            var arguments = new byte*[line.AsSpan().Count((byte)0) + 1];
-            for (int index = 0, start = 0; index < arguments.Length - 1; index++)
-            {
-                arguments[index] = text + start;
-                start += line.AsSpan(start).IndexOf((byte)0) + 1;
-            }
-
-            fixed (byte** first = arguments)
-            {
-                _ = Execute(Program, first);
-            }
-        }
-
         // If the restart fails, continue without it.
+        ProcessRestarter.Restart();
     }
 
     [LibraryImport("libc", EntryPoint = "fcntl")]
@@ -73,7 +58,4 @@ public static unsafe partial class StandardStreams
 
     [LibraryImport("libc", EntryPoint = "close")]
     private static partial int Close(int file);
-
-    [LibraryImport("libc", EntryPoint = "execv", StringMarshalling = StringMarshalling.Utf8)]
-    private static partial int Execute(string path, byte** arguments);
 }

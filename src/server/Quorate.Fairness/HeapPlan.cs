@@ -3,8 +3,8 @@ namespace Quorate.Fairness;
 /// <summary>
 /// Divides the heap of a member among its parts. Each <see cref="HeapConsumer"/> reports what it holds, and may take a share of
 /// what the parts before it leave free. So the parts together fit, and buffers shrink as the data grows. The data itself (keys,
-/// leases, users and roles) cannot shrink on demand. The limit on the data leaves a margin beyond the room that the member needs
-/// to keep working. This class is thread-safe.
+/// leases, users and roles) cannot shrink on demand. The limit on the data leaves the room that the member needs to keep
+/// working. This class is thread-safe.
 /// </summary>
 /// <remarks>
 /// Sizes are counted and not measured, because the collector's figures include garbage, and the objects of a hosting program.
@@ -70,12 +70,12 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
 
     /// <summary>
     /// The bytes of data that this member can hold. Connected clients do not lower this limit: they can move to another member,
-    /// whereas every member must hold all data. Five eighths of the heap are just over the promised 45 % of a container.
+    /// whereas every member must hold all data. No release may lower this limit, or its upgrade could stop all writes.
     /// </summary>
-    public long DataLimit => Math.Max(Heap / 12, Math.Min(Heap / 8 * 5, Usable - WorkingRoom));
+    public long DataLimit => Math.Max(Heap / 12, Usable - WorkingRoom);
 
     /// <summary>The bytes of data beyond which this member would soon run out of memory.</summary>
-    public long DataCapacity => DataLimit + Math.Max(Margin, DataLimit / 10);
+    public long DataCapacity => DataLimit + (DataLimit / 20);
 
     /// <summary>
     /// The bytes of a key index that is being loaded. They reduce the room for clients already during the loading, so that the
@@ -158,15 +158,9 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
         Math.Min(ClientRoom, DataLimit - DataBytes - (SizeBefore(HeapConsumer.Events + 1) - SizeBefore(HeapConsumer.Calls)));
 
     /// <summary>
-    /// The bytes that neither the data nor batches and the log take. They are for what no part counts, such as large entries on
-    /// their way to the WAL and to peers, and the copies that packing makes.
-    /// </summary>
-    private long Margin => Math.Max(0, Usable - WorkingRoom - DataLimit);
-
-    /// <summary>
     /// The bytes that all parts may hold together. The garbage collector needs the rest of the heap to work in.
     /// </summary>
-    private long Usable => (Heap / 20 * 17) - BaseBytes;
+    private long Usable => Heap - YoungGeneration.ReserveOf(Heap, heap is null ? YoungGeneration.Bytes : 0) - BaseBytes;
 
     private long ClientLimit => Math.Max(LeastClientBytes, RoomFor(HeapConsumer.Connections) - LoadingBytes - (WorkingRoom / 2));
 
@@ -242,8 +236,8 @@ internal sealed class HeapPlan(Func<long>? heap = null, long memory = 0, Func<lo
         // Half of the bytes of users and roles are a reserve for installing a snapshot. Calls borrow enough of it to list all
         // names, of which each byte counts six times. Neither a backup nor an operator who must delete some could work otherwise.
         HeapConsumer.Calls => (RoomFor(part) / 3 * 2) + (SizeOf(HeapConsumer.Users) / 6),
-        HeapConsumer.Batches => Math.Max(4 * MiB, (RoomFor(part) - Margin) / 2),
-        HeapConsumer.Log => Between(4 * MiB, (RoomFor(part) - Margin) / 3 * 2, Math.Max(BufferHeap / 3, 64 * MiB)),
+        HeapConsumer.Batches => Math.Max(4 * MiB, RoomFor(part) / 2),
+        HeapConsumer.Log => Between(4 * MiB, RoomFor(part) / 3 * 2, Math.Max(BufferHeap / 3, 64 * MiB)),
         HeapConsumer.OldStates or HeapConsumer.Events => Between(2 * MiB, RoomFor(part) / 2, BufferHeap / HistoryDivisor),
         _ => throw new ArgumentOutOfRangeException(nameof(part), "the part has no limit of its own"),
     };

@@ -24,14 +24,37 @@ public sealed class HeapPlanTests
         Assert.InRange(sum / MiB, heap * 2 / 3, heap - 8);
     }
 
-    [Fact]
-    public void The_buffers_of_a_full_member_leave_its_margin_free()
-    {
-        var plan = new HeapPlan(() => 192 * MiB);
-        Hold(plan, HeapConsumer.Keys, plan.DataLimit);
+    /// <summary>These are the limits of 0.6.0, the highest of any release.</summary>
+    [Theory]
+    [InlineData(128, 57)]
+    [InlineData(256, 135)]
+    [InlineData(1024, 600)]
+    [InlineData(65_536, 39_711)]
+    public void A_container_holds_all_data_that_an_earlier_release_accepted(long container, long limit) =>
+        Assert.Equal(limit, new HeapPlan(() => HeapPlan.HeapOf(container * MiB)).DataLimit / MiB);
 
-        Assert.Equal((120, 135, 8), (plan.DataLimit / MiB, plan.DataCapacity / MiB, plan.LimitOf(HeapConsumer.Batches) / MiB));
+    [Theory]
+    [InlineData(192)]
+    [InlineData(768)]
+    [InlineData(49_152)]
+    public void Data_at_its_capacity_still_leaves_room_for_calls(long heap)
+    {
+        var plan = new HeapPlan(() => heap * MiB);
+
+        Hold(plan, HeapConsumer.Keys, plan.DataCapacity);
+
+        Assert.InRange(plan.RoomFor(HeapConsumer.Calls), 8 * MiB, heap * MiB / 20);
     }
+
+    [Theory]
+    [InlineData(96, 6, 14)]
+    [InlineData(96, 24, 23)]
+    [InlineData(192, 12, 28)]
+    [InlineData(192, 24, 34)]
+    [InlineData(384, 24, 57)]
+    [InlineData(768, 24, 115)]
+    public void The_reserve_of_the_collector_grows_by_half_of_a_young_generation_that_is_too_large(long heap, long young,
+        long reserve) => Assert.Equal(reserve, YoungGeneration.ReserveOf(heap * MiB, young * MiB) / MiB);
 
     [Theory]
     [InlineData(1000, 750)]

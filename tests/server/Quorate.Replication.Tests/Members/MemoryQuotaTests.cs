@@ -201,7 +201,7 @@ public sealed class MemoryQuotaTests
         (VirtualMember small, VirtualMember large) = (leads ? _cluster.Leader : _small[0], _small[1]);
         _small = [small];
         _cluster.RunFor(TimeSpan.FromSeconds(5));
-        Add(105);
+        Add(102);
         _cluster.RunFor(TimeSpan.FromSeconds(5));
         Assert.Contains("this member will stop", Assert.Single(Concerns).Text);
         _cluster.Put(small, "through the full member", "");
@@ -216,7 +216,7 @@ public sealed class MemoryQuotaTests
         _cluster.Until(() => large.Running.Findings.All.Any(each => each.Text.Contains("Give it more before you start it")));
         _small = [];
         small.Start();
-        _cluster.Until(() => small.Running.Keyspace.KeyCount == 108);
+        _cluster.Until(() => small.Running.Keyspace.KeyCount == 105);
     }
 
     [Theory]
@@ -349,11 +349,7 @@ public sealed class MemoryQuotaTests
     public void Beside_voters_with_the_former_rule_a_full_member_stays_and_their_alarm_ends_after_the_upgrade()
     {
         _small = _small[1..];
-        _cluster.Machines.ForEach(machine => machine.AdjustReport = report =>
-        {
-            report.ClearPackableBytes();
-            return report;
-        });
+        _cluster.Machines.ForEach(ImitateFormerRule);
         _cluster.RunFor(TimeSpan.FromSeconds(5));
         Add(130);
         var raise = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace };
@@ -362,12 +358,108 @@ public sealed class MemoryQuotaTests
         _cluster.RunFor(TimeSpan.FromSeconds(10));
 
         Assert.Equal((true, false), (HasAlarm, _small[0].Running.Stopped.IsCompleted));
-        Assert.Contains(_small[0].Running.Findings.All, each => each.Text.Contains("roll it back", StringComparison.Ordinal));
+        Assert.Contains(_small[0].Running.Findings.All, each => each.Text.Contains("Voters on 0.6.0", StringComparison.Ordinal));
         _cluster.Machines.ForEach(machine => machine.AdjustReport = report => report);
         _cluster.Until(() => !HasAlarm);
     }
 
+    [Fact]
+    public void A_start_that_would_make_voters_with_the_former_rule_refuse_writes_is_declined_until_the_data_fits()
+    {
+        VirtualMember upgraded = StopAndShrinkOne(keys: 103);
+        _cluster.Machines.ForEach(ImitateFormerRule);
+
+        Assert.Contains("too little memory for the data", Assert.Throws<BootstrapException>(() => upgraded.Start()).Message);
+
+        Assert.Empty(upgraded.Sent);
+        Add(1);
+        CleanUp();
+        _cluster.RunFor(TimeSpan.FromSeconds(5));
+        upgraded.Start();
+        _cluster.Until(() => upgraded.Running.Keyspace.KeyCount == 0);
+    }
+
+    [Theory]
+    [InlineData(90, true, "")]
+    [InlineData(103, false, "")]
+    [InlineData(103, true, "down")]
+    [InlineData(103, true, "full")]
+    public void A_nearly_full_member_starts_if_it_stops_no_writes_or_the_others_need_it(int keys, bool areOld, string third)
+    {
+        VirtualMember other = _small[1], restarted = StopAndShrinkOne(keys);
+        _cluster.Machines.FindAll(_ => areOld).ForEach(ImitateFormerRule);
+        _small = third == "full" ? [restarted, other] : _small;
+        other.IsConnected = third != "down";
+
+        restarted.Start();
+
+        _cluster.Until(() => restarted.Running.IsReady);
+        Assert.Equal(keys, restarted.Running.Keyspace.KeyCount);
+    }
+
+    [Fact]
+    public void New_keys_do_not_overtake_the_compaction_of_a_member_that_catches_up_after_a_cleanup()
+    {
+        VirtualMember small = StopAndShrinkOne(keys: 90);
+        CleanUp();
+        Add(60);
+        small.Start();
+        Fairness.HeapPlan heap = small.Running.Options.Heap;
+        long most = 0;
+        small.MayRun = _ => (most = Math.Max(most, heap.DataBytes)) > 0;
+
+        _cluster.Until(() => small.Running.Keyspace is { KeyCount: 60, IsCompacting: false });
+
+        Assert.InRange(most, heap.DataLimit, heap.DataCapacity + (2 * KeyOf(0).Length));
+    }
+
+    [Theory]
+    [InlineData(103, false)]
+    [InlineData(200, true)]
+    public void A_full_member_serves_during_a_compaction_if_it_is_just_at_its_limit_or_has_the_alarm(int keys, bool hasAlarm)
+    {
+        VirtualMember[] full = hasAlarm ? [.. _cluster.Machines] : _small[..1];
+        _small = [];
+        _cluster.RunFor(TimeSpan.FromSeconds(10));
+        Add(keys);
+        _small = full;
+        _cluster.RunFor(TimeSpan.FromSeconds(10));
+        full[0].MayRun = loop => loop != "committer";
+
+        CleanUp();
+        Apply(new() { DeleteRange = new() { Key = ByteString.CopyFromUtf8("absent") } });
+
+        Assert.Null(_cluster.Get(full[0], KeyOf(0)));
+        Assert.Equal((hasAlarm, true), (HasAlarm, full[0].Running.Keyspace.IsCompacting));
+    }
+
     private static string KeyOf(int number) => $"{number}".PadRight(10_000);
+
+    private static void ImitateFormerRule(VirtualMember machine) => machine.AdjustReport = report =>
+    {
+        report.ClearPackableBytes();
+        return report;
+    };
+
+    /// <summary>Adds keys while all members have room. Then it stops a follower, and makes it the only small one.</summary>
+    private VirtualMember StopAndShrinkOne(int keys)
+    {
+        VirtualMember follower = _small[0];
+        _small = [];
+        _cluster.RunFor(TimeSpan.FromSeconds(10));
+        Add(keys);
+        _cluster.Settle();
+        follower.Stop();
+        follower.Sent.Clear();
+        _small = [follower];
+        return follower;
+    }
+
+    private void CleanUp()
+    {
+        Apply(new() { DeleteRange = new() { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) } });
+        Apply(new() { Compaction = new() { Revision = _cluster.Leader.Running.Keyspace.Revision } });
+    }
 
     private void Add(int keys) =>
         Enumerable.Range(0, keys).ToList().ForEach(_ => _cluster.Put(_cluster.Leader, KeyOf(_keys++), ""));

@@ -23,7 +23,7 @@ public sealed class MemoryShareTests : IDisposable
 
         string metrics = await http.GetStringAsync($"{server.ClientUrls[0]}/metrics");
 
-        Assert.Equal(120 << 20, server.Member.Options.Heap.DataLimit);
+        Assert.Equal(135, server.Member.Options.Heap.DataLimit >> 20);
         Assert.Matches(@"\nquorate_memory_heap_bytes [1-9]", metrics);
         Assert.Matches(@"\nquorate_gc_pause_seconds_total \d", metrics);
     }

@@ -13,7 +13,7 @@ namespace Quorate.EndToEnd.Tests.Stress.Heaps;
 [Collection(typeof(RunsAlone))]
 public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDisposable
 {
-    private readonly SmallCluster _cluster = new((ClusterStressTests.Setting("QUORATE_CONTAINER_MIB") ?? 128L) << 20);
+    private readonly SmallCluster _cluster = new((ClusterStressTests.Setting("QUORATE_CONTAINER_MIB") ?? 256L) << 20);
     private readonly Stopwatch _clock = Stopwatch.StartNew();
 
     public static TheoryData<int> Seeds => [.. Enumerable.Range(ClusterStressTests.Setting("QUORATE_FIRST_SEED") ?? 0,
@@ -102,6 +102,20 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
         await SendSnapshotAsync(_cluster.Members[1], host, keepsWriting: true);
 
         Assert.Equal(before.Count + puts, (await CountAsync()).Count);
+    }
+
+    [Fact]
+    public async Task Members_below_the_smallest_supported_size_refuse_writes_instead_of_exiting()
+    {
+        await using var small = new SmallCluster(128 << 20);
+        await small.StartAsync();
+        using var growth = new Growth(small, ClusterStressTests.RandomFrom(0));
+
+        await growth.PutAsync(length: 1000);
+
+        await small.RequireAsync(small.Members[0].Host, async calls =>
+            Assert.InRange((await calls.Kv.RangeAsync(new RangeRequest(AllKeys) { CountOnly = true })).Count, 54_000, 64_000));
+        small.AssertRunning();
     }
 
     private async Task StepAsync(string name, Func<Task> step)
