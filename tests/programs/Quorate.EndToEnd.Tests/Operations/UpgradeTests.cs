@@ -49,14 +49,14 @@ public sealed class UpgradeTests : IDisposable
                     member.Variables["DOTNET_GCHeapHardLimit"] = $"{192 << 20:x}";
                 }
             });
-        await (isNearlyFull ? FillAsync(cluster.Members[0]) : Task.CompletedTask);
+        long first = isNearlyFull ? await FillAsync(cluster.Members[0]) : 1;
         await EnableAuthenticationAsync(cluster);
         await using var backup = new RunningBackup(_folder.FullName, $"--endpoints={Ctl.EndpointsOf(cluster.Members)}", AsRoot)
         {
             Executable = Path.Combine(Previous, "etcdutl"),
         };
         backup.Start("--dial-timeout=30s");
-        await backup.HasAsync(revision: 1);
+        await backup.HasAsync(first);
 
         using var stop = new CancellationTokenSource();
         Task writers = Task.WhenAll(cluster.Members.Select(member => WriteAsync(member, stop.Token)));
@@ -80,7 +80,7 @@ public sealed class UpgradeTests : IDisposable
         // A second history would mean that the backup has not recognized the cluster or its own files.
         await backup.HasAsync(_acknowledged.Values.Max());
         Assert.Equal(0, await backup.Program!.StopAsync());
-        Assert.Equal(1, Assert.Single(await backup.ListAsync()).From);
+        Assert.Equal(first, Assert.Single(await backup.ListAsync()).From);
         await AssertRestoresAsync(Previous);
         await AssertRestoresAsync(Current);
         Report($"All members and both restores have the {_acknowledged.Count} acknowledged writes.");
@@ -99,20 +99,23 @@ public sealed class UpgradeTests : IDisposable
         CallTimeout = TimeSpan.FromSeconds(30),
     });
 
-    /// <summary>Adds keys that cannot be packed, until they take 92 % of the limit that the member reports.</summary>
-    private static async Task FillAsync(ClusterMember member)
+    /// <summary>Adds keys that cannot be packed, until they take 92 % of the member's limit. Returns the revision.</summary>
+    private static async Task<long> FillAsync(ClusterMember member)
     {
         using var calls = new Connection(member);
         var random = new Random(1);
         string url = member.Host.ClientUrl;
         double left = 0.08 * await Metric.ReadAsync(url, "quorate_memory_data_limit_bytes");
+        long revision = 1;
         while (await Metric.ReadAsync(url, "quorate_memory_headroom_bytes") > left)
         {
             var txn = new Protocol.TxnRequest();
             txn.Success.Add(Enumerable.Range(0, 128).Select(_ =>
                 new Protocol.RequestOp { RequestPut = new() { Key = ByteString.CopyFromUtf8(random.GetHexString(4000)) } }));
-            await calls.Kv.TxnAsync(txn, deadline: Connection.Within(60));
+            revision = (await calls.Kv.TxnAsync(txn, deadline: Connection.Within(60))).Header.Revision;
         }
+
+        return revision;
     }
 
     private static async Task EnableAuthenticationAsync(TestCluster cluster)
