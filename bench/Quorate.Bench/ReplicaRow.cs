@@ -58,17 +58,18 @@ internal sealed class ReplicaRow(ServerUnderTest voters) : IDisposable
             [
                 new("voters' CPU ms, readers at the voters", before), new("voters' CPU ms, readers at two replicas", after),
                 new("share left to the voters", after / before),
+                new("voters' CPU ms, serializable readers at two replicas", Serve(replicas, isSerializable: true)),
             ];
         });
         RemoveAll();
         return figures;
     }
 
-    /// <summary>Returns the voters' CPU in milliseconds while some members serve the watchers and linearizable reads.</summary>
-    private double Serve(ServerUnderTest members)
+    /// <summary>Returns the voters' CPU in milliseconds while some members serve the watchers and the reads.</summary>
+    private double Serve(ServerUnderTest members, bool isSerializable = false)
     {
         ByteString key = ByteString.CopyFromUtf8("watched");
-        byte[][] ranges = Requests.Each(number => Requests.RangeOf(number, isSerializable: false));
+        byte[][] ranges = Requests.Each(number => Requests.RangeOf(number, isSerializable));
         using var watches = new WatchLoad(members, Watchers, _ => key);
         TimeSpan before = voters.CpuTime();
         Task<Sample> reading = Task.Run(() =>
