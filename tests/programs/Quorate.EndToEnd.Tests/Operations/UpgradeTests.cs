@@ -16,6 +16,9 @@ public sealed class UpgradeTests : IDisposable
     private const string Prefix = "app/";
     private const int WritesPerStep = 30;
 
+    /// <summary>The exit code of <c>member status</c> for a cluster that only has warnings.</summary>
+    private const int Warning = 6;
+
     private readonly DirectoryInfo _folder = Directory.CreateTempSubdirectory("quorate-upgrade-");
 
     /// <summary>The revision of each acknowledged put, by its key. Its value equals its key.</summary>
@@ -63,8 +66,8 @@ public sealed class UpgradeTests : IDisposable
         try
         {
             // Each version leads the other one: the leader goes last in both directions.
-            await SwitchAsync(cluster, backup, Current);
-            await SwitchAsync(cluster, backup, Previous);
+            await SwitchAsync(cluster, backup, Current, isNearlyFull);
+            await SwitchAsync(cluster, backup, Previous, isNearlyFull);
         }
         finally
         {
@@ -139,7 +142,7 @@ public sealed class UpgradeTests : IDisposable
     }
 
     /// <summary>Restarts one member after another with the programs of a folder, and then the backup.</summary>
-    private async Task SwitchAsync(TestCluster cluster, RunningBackup backup, string programs)
+    private async Task SwitchAsync(TestCluster cluster, RunningBackup backup, string programs, bool isNearlyFull)
     {
         await MoreWritesAsync(cluster.Members);
         foreach (ClusterMember member in await LeaderLastAsync(cluster))
@@ -150,7 +153,11 @@ public sealed class UpgradeTests : IDisposable
             member.Restart();
             await MoreWritesAsync(cluster.Members);
             await AssertStateAsync(member);
-            Report(await CtlFor(member).UntilAsync(_ => true, "member", "status"));
+            Command status = new(-1, "", "");
+            await Eventually.HoldsAsync(
+                async () => (status = await CtlFor(member).TryAsync("member", "status")).ExitCode == (isNearlyFull ? Warning : 0),
+                () => status.Output + status.Error);
+            Report(status.Output);
         }
 
         await backup.HasAsync(_acknowledged.Values.Max());
