@@ -5,7 +5,6 @@ using Quorate.Http.Listening;
 using Quorate.Http.Tls;
 using Quorate.Server.Hosting.Certificates;
 using Quorate.Server.Hosting.Network;
-using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Server.Peers;
 using Quorate.Server.Security;

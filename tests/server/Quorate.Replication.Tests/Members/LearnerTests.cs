@@ -1,4 +1,3 @@
-using Quorate.Protocol;
 using Quorate.Raft;
 using Quorate.Server.Replication;
 
