@@ -24,7 +24,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
 {
     private const string IsStarting = "is starting, or already has data";
 
-    private readonly MemberOptions _options = options with
+    private volatile MemberOptions _options = options with
     {
         JoinChecksum = Crc32C.Update(0, Encoding.UTF8.GetBytes(string.Join(',', settings.Urls))),
         InitialCluster = [],
@@ -59,8 +59,10 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     /// <see cref="BootstrapException"/> if waiting cannot help, and a <see cref="DataAppearedException"/> if the start must be
     /// repeated. Until the member has started, the peer port must answer no request.
     /// </summary>
-    public async Task<MemberOptions> PrepareAsync(CancellationToken cancellation)
+    /// <param name="mayForce">Whether --force-new-cluster applies to this start.</param>
+    public async Task<MemberOptions> PrepareAsync(bool mayForce, CancellationToken cancellation)
     {
+        _options = _options with { ForceNewCluster = _options.ForceNewCluster && mayForce };
         SpareLearnerData.In(_options).FinishDiscarding();
         if (settings.EmptyDirectoryWatcher is null && WriteAheadLog.Exists(_options.Files, _options.LogDirectory))
         {
@@ -168,9 +170,11 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         MemberOptions deferred = _options with { DefersForcing = true };
         using var factory = new MemberFactory(deferred, transport);
         BootstrapResult data = await factory.OpenAsync(cancellation).ConfigureAwait(false);
-        if (data.Cluster.View.Removed.Contains(data.Id))
+        _options = _options with { ForceNewCluster = factory.Options.ForceNewCluster };
+        if (!_options.ForceNewCluster || data.Cluster.View.Removed.Contains(data.Id))
         {
-            // Forcing refuses such a log whatever the other hosts do, so advice about them would mislead.
+            // After a repair, the member does not force. Forcing refuses a log that removes it whatever the other hosts do, so
+            // advice about them would mislead.
             return;
         }
 

@@ -3,6 +3,7 @@ using Quorate.Replication.Joining;
 using Quorate.Replication.Running;
 using Quorate.Replication.Starting;
 using Quorate.Server.Replication;
+using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Restarting;
 
@@ -13,6 +14,7 @@ namespace Quorate.Replication.Restarting;
 internal sealed class MemberRunner(TimeProvider time)
 {
     private Member? _member;
+    private bool _isRetry;
 
     public HostDrainState Drain { get; } = new(time);
 
@@ -40,6 +42,7 @@ internal sealed class MemberRunner(TimeProvider time)
                 return outcome;
             }
 
+            _isRetry = true;
             Retrying?.Invoke(retry.Reason);
             if (_member is not null)
             {
@@ -55,8 +58,10 @@ internal sealed class MemberRunner(TimeProvider time)
     public async Task<Member> StartMemberAsync(MemberOptions options, IPeerTransport transport, Joiner? joiner,
         Action<BootstrapResult>? inspect, Action<Member>? identified, CancellationToken cancellation)
     {
-        using var factory = new MemberFactory(
-            joiner is null ? options : await joiner.PrepareAsync(cancellation).ConfigureAwait(false), transport);
+        // A forced recovery is an order for one start. A retry may come months later, when the cluster has other members again.
+        using var factory = new MemberFactory(joiner is null
+            ? options with { ForceNewCluster = options.ForceNewCluster && !_isRetry }
+            : await joiner.PrepareAsync(mayForce: !_isRetry, cancellation).ConfigureAwait(false), transport);
         BootstrapResult data = await factory.OpenAsync(cancellation).ConfigureAwait(false);
         inspect?.Invoke(data);
         return _member = await (joiner?.StartAsync(factory, identified, cancellation)
@@ -76,8 +81,10 @@ internal sealed class MemberRunner(TimeProvider time)
         { Options.UsesJoin: true, AppliedIndex: 0 } when Joiner.ShowsSpentId(ended.Failure) =>
             new RunOutcome.Retry(RetryReason.IdSpent),
 
-        // A start has its own repair. If that has not helped, further starts would fail in the same way.
-        { MayHeal: true } when startError is null => new RunOutcome.Retry(RetryReason.DatabaseDamaged),
+        // A start has its own repair. If that has not helped, further starts would fail in the same way. Without its log,
+        // the member would follow the flags of its first start once more.
+        { MayHeal: true } when startError is null && WriteAheadLog.Exists(ended.Options.Files, ended.Options.LogDirectory) =>
+            new RunOutcome.Retry(RetryReason.DatabaseDamaged),
         _ => new RunOutcome.Fail(startError),
     };
 

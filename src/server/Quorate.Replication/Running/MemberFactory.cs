@@ -69,7 +69,9 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
     {
         try
         {
-            return step(_opened ??= await new Bootstrap(Options, transport, _log).RunAsync(cancellation).ConfigureAwait(false));
+            _opened ??= await new Bootstrap(Options, transport, _log).RunAsync(cancellation).ConfigureAwait(false);
+            Options = _opened.IsRepaired ? Options with { ForceNewCluster = false } : Options;
+            return step(_opened);
         }
         catch (Exception error) when (_opened is not null && error is AuthException or RaftFatalException or FormatException)
         {

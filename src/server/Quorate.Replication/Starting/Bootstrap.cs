@@ -128,7 +128,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
                 var healing = new DatabaseRepair(options, transport, log, _lineage);
                 if (await healing.HealAsync(snapshots, cancellation).ConfigureAwait(false))
                 {
-                    return Restart(snapshots);
+                    return RestartRepaired(snapshots);
                 }
             }
             catch (Exception error) when (error is StorageException or FormatException or DatabaseLostException)
@@ -138,6 +138,23 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
 
             throw new BootstrapException($"{lost.Message}; no other member sent its database; {Remedy}", lost);
         }
+    }
+
+    /// <summary>
+    /// Restarts without --force-new-cluster. Another member has just sent its database, so the cluster may be serving, and a
+    /// recovery would drop the writes that it has acknowledged since.
+    /// </summary>
+    private BootstrapResult RestartRepaired(SnapshotFiles snapshots)
+    {
+        MemberOptions ordinary = options with { ForceNewCluster = false };
+        if (options.ForceNewCluster)
+        {
+            log.Warn("ignoring --force-new-cluster, because another member runs and has sent its database",
+                ("remedy", "remove the flag. If the cluster has lost its quorum for good, see `etcdutl recover --help`"));
+            new Fences(ordinary, log).CheckRestart();
+        }
+
+        return new Bootstrap(ordinary, transport, log).Restart(snapshots) with { IsRepaired = true };
     }
 
     private BootstrapResult Restart(SnapshotFiles snapshots)

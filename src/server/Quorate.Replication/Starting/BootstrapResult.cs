@@ -26,6 +26,9 @@ internal sealed record BootstrapResult
 
     public required RaftLog Entries { get; init; }
 
+    /// <summary>Whether the database has just been taken from another member.</summary>
+    public bool IsRepaired { get; init; }
+
     /// <summary>The configuration at the index <see cref="Applied"/>.</summary>
     public required ConfState Configuration { get; init; }
 

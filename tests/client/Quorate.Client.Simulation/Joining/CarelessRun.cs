@@ -63,6 +63,7 @@ internal sealed class CarelessRun : IRun
             Repair(source, snapshot);
             await AwaitAsync(() => IsWhole, "a corrected procedure does not finish");
             await AwaitAsync(() => Hosts.All(host => Has(host, key)), "an acknowledged write is lost");
+            await DamageAsync(source);
         }
     }
 
@@ -148,6 +149,15 @@ internal sealed class CarelessRun : IRun
         }
 
         _operator.StartAll();
+    }
+
+    /// <summary>Has a member repair its database, within the process that may have been started for a recovery.</summary>
+    private async Task DamageAsync(Machine host)
+    {
+        (Lineage? lineage, IMember damaged) = (LineageOf(host), host.Member!);
+        host.FindDatabaseLost();
+        await AwaitAsync(() => host.Refusal is not null || (IsWhole && host.Member != damaged), "a repair does not finish");
+        Require(LineageOf(host) == lineage && host.Refusal is null, "a repair repeats a recovery");
     }
 
     private async Task<T> ResultAsync<T>(Task<T> call)

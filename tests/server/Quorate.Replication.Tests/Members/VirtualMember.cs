@@ -259,8 +259,29 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
                 ?? running.AdvertisedVersion, running.Cluster.Version is { } version ? $"{version.ToString(2)}.0" : "not_decided")
             : null);
 
-    public Task<bool?> GetDowngradeEnabledAsync(ClusterMember member, CancellationToken cancellation) => Task.FromResult<bool?>(
-        cluster.Find(member.Id) is { Member: { } running } ? running.Cluster.DowngradeTarget is not null : null);
+    /// <summary>How often this member has asked about a downgrade, which takes a quorum on a real peer.</summary>
+    public int DowngradeQuestions { get; private set; }
+
+    public Task<bool?> GetDowngradeEnabledAsync(ClusterMember member, CancellationToken cancellation)
+    {
+        DowngradeQuestions++;
+        return Task.FromResult<bool?>(
+            cluster.Find(member.Id) is { Member: { } running } ? running.Cluster.DowngradeTarget is not null : null);
+    }
+
+    public async Task<bool> RequestDatabaseAsync(string peerUrl, ulong clusterId, ulong memberId, Storage.Files.IFile target,
+        CancellationToken cancellation)
+    {
+        if (cluster.Machines.Find(each => each.PeerUrl == peerUrl) is not { IsConnected: true, Member: { } other }
+            || other.ClusterId != clusterId)
+        {
+            return false;
+        }
+
+        using BoltReadTransaction copy = await other.SnapshotAsync(cancellation).ConfigureAwait(false);
+        copy.CopyTo(part => target.Write(target.Length, part));
+        return true;
+    }
 
     /// <summary>The path of each request about leases that this member has sent to a leader.</summary>
     public List<string> LeasePosts { get; } = [];

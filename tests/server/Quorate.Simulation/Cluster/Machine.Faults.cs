@@ -2,6 +2,7 @@ using Quorate.Mvcc.Backing;
 using Quorate.Server.Logging;
 using Quorate.Simulation.Disks;
 using Quorate.Simulation.Runs;
+using Quorate.Storage.Bolt;
 
 namespace Quorate.Simulation.Cluster;
 
@@ -210,6 +211,13 @@ public sealed partial class Machine
     /// <summary>Makes the database unreadable while the machine is down.</summary>
     public void LoseDatabase() => _wasEverDamaged = _isDamaged = _disk.MakeUnreadable($"{Data}/member/snap/db", 0)
         && _disk.MakeUnreadable($"{Data}/member/snap/db", 4096);
+
+    /// <summary>Makes the database of the running member unreadable, and lets the member notice that.</summary>
+    public void FindDatabaseLost() => Do(() =>
+    {
+        LoseDatabase();
+        _member!.Fail("database", new BoltException("a page is damaged"));
+    });
 
     /// <summary>Shifts the wall clock. Its rate and the monotonic clock do not change.</summary>
     public void JumpClock(TimeSpan by)

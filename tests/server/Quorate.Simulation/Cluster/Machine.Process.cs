@@ -20,8 +20,12 @@ public sealed partial class Machine
     /// <summary>Set while a runner waits for the incarnation of its next attempt.</summary>
     private TaskCompletionSource? _nextAttempt;
 
+    /// <summary>A process keeps its flags, also after the operator has removed one from the settings.</summary>
+    private bool _wasStartedToForce;
+
     private async Task RunProcessAsync()
     {
+        _wasStartedToForce = ForcesNewCluster;
         int incarnation = Incarnation;
         RetryReason? retry = null;
         var runner = new MemberRunner(new VirtualClock(_cluster.Scheduler, _rate, _offset)) { Retrying = why => retry = why };
@@ -113,8 +117,9 @@ public sealed partial class Machine
 
     private void NoteRetry(RetryReason reason)
     {
-        Truth.Expect(reason != RetryReason.DatabaseDamaged, $"machine {Number} finds damage that no fault has caused");
-        if (reason != RetryReason.DataAppeared)
+        Truth.Expect(reason != RetryReason.DatabaseDamaged || _isDamaged,
+            $"machine {Number} finds damage that no fault has caused");
+        if (reason is not (RetryReason.DataAppeared or RetryReason.DatabaseDamaged))
         {
             Discarded?.Invoke();
             Forget();

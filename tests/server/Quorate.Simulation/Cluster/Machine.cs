@@ -208,7 +208,7 @@ public sealed partial class Machine
         InitialCluster = _initialCluster,
         InitialClusterToken = Token,
         JoinsExisting = _joins,
-        ForceNewCluster = ForcesNewCluster,
+        ForceNewCluster = _wasStartedToForce,
         ElectionTimeout = _cluster.Settings.ElectionTimeout,
         PreVote = _cluster.Settings.PreVote ^ (_cluster.Settings.MixedPreVote && _random.Next(2) == 0),
         SnapshotCount = _cluster.Settings.SnapshotCount,
@@ -326,7 +326,7 @@ public sealed partial class Machine
                 return;
             }
 
-            if (_isDamaged && Is<StorageException>(failure))
+            if (_isDamaged && Is<StorageException>(failure) && !member.MayHeal)
             {
                 RestartDamaged(failure);
                 return;
