@@ -123,6 +123,8 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
             return null;
         }
 
+        // A majority of the voters has just responded, so the old data is not needed, and the disk may not hold both copies.
+        SpareLearnerData.In(options).DeleteAside();
         if (_candidacy is not null)
         {
             SpareLearnerData.In(options).Begin(own.Id);
@@ -199,11 +201,13 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         }
     }
 
+    /// <summary>Returns the bytes that are free once the data that was set aside has been deleted.</summary>
     private long FindFreeSpace()
     {
         try
         {
-            return options.Files.FreeSpace(options.DataDirectory);
+            long free = options.Files.FreeSpace(options.DataDirectory);
+            return Math.Max(free, free + SpareLearnerData.In(options).MeasureAside());
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

@@ -57,15 +57,28 @@ internal sealed class SpareLearnerData(IFileSystem files, string dataDirectory, 
     /// <summary>Moves the data to <see cref="AsidePath"/>, in place of an earlier copy.</summary>
     public void SetAside()
     {
+        DeleteAside();
+        _record.Spare.Write(Moving);
+        FinishDiscarding();
+    }
+
+    /// <summary>Deletes the data that was set aside, if there is any.</summary>
+    public void DeleteAside()
+    {
         Clear(AsideLog, IsLog, target: null);
         if (files.DirectoryExists(AsidePath))
         {
             files.DeleteDirectory(AsidePath);
             files.SyncDirectory(dataDirectory);
         }
+    }
 
-        _record.Spare.Write(Moving);
-        FinishDiscarding();
+    /// <summary>Returns the bytes of the database that was set aside; 0 if there is none.</summary>
+    public long MeasureAside()
+    {
+        string path = $"{AsidePath}/member/snap/db";
+        using IFile? database = files.FileExists(path) ? files.Open(path, OpenMode.Read) : null;
+        return database?.Length ?? 0;
     }
 
     /// <summary>
@@ -78,6 +91,7 @@ internal sealed class SpareLearnerData(IFileSystem files, string dataDirectory, 
         {
             string? Target(string folder) => mark == Moving ? folder : null;
             Clear(logDirectory, IsLog, Target(AsideLog));
+            Clear($"{_record.Directory}/snap", IsTemporary, target: null);
             Clear($"{_record.Directory}/snap", _ => true, Target($"{AsidePath}/member/snap"));
             Clear(_record.Directory, path => path != _record.Spare.Path, Target($"{AsidePath}/member"));
             Keep();
@@ -88,6 +102,9 @@ internal sealed class SpareLearnerData(IFileSystem files, string dataDirectory, 
     public void DeleteLog() => Clear(logDirectory, IsLog, target: null);
 
     private static bool IsLog(string path) => path.EndsWith(".wal", StringComparison.Ordinal);
+
+    /// <summary>Whether a file holds no data of the member, like the reserve of disk space or an unfinished copy.</summary>
+    private static bool IsTemporary(string path) => Path.GetFileName(path).StartsWith("db.tmp", StringComparison.Ordinal);
 
     /// <param name="target">The directory to which the selected files are moved; null deletes them.</param>
     private void Clear(string directory, Func<string, bool> selects, string? target)

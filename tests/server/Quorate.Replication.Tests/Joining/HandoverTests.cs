@@ -344,12 +344,20 @@ public sealed class HandoverTests
             _cluster.Wait(voter.Running.Ready);
         }
 
-        Task<RunOutcome> process = _joining.Run(_cluster[2], new JoinSettings([_cluster[0].ClientUrl]) { Voters = 3 });
+        Task<RunOutcome> process = _joining.Run(_cluster[2],
+            new JoinSettings([_cluster[0].ClientUrl]) { Voters = 3, ReplaceDeadAfter = s_patience });
         _cluster.RunFor(s_patience);
 
         Assert.Equal(isOperator, process.IsCompleted);
         Assert.Equal(isOperator ? [] : ["c"], Leader.Report.Spares.Select(spare => spare.Name));
         Assert.True(_cluster[2].Disk.Mount().FileExists($"/data/{(isOperator ? "" : "former-member/")}member/snap/db"));
+        if (!isOperator)
+        {
+            // The disk need not hold two copies when the host gets a seat again.
+            _cluster[1].Stop();
+            _cluster.Until(() => _cluster[2].Member is { IsReady: true } member && member.Id != id);
+            Assert.False(_cluster[2].Disk.Mount().DirectoryExists("/data/former-member"));
+        }
     }
 
     [Theory]

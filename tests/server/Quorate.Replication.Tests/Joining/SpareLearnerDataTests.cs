@@ -18,6 +18,7 @@ public sealed class SpareLearnerDataTests
             files.CreateDurableDirectory("/data/member/snap");
             files.CreateDurableDirectory(log);
             files.Open($"/data/member/snap/{name}", OpenMode.Create).Dispose();
+            files.Open($"/data/member/snap/{DiskSpaceReserve.ReserveName}", OpenMode.Create).Dispose();
             files.Open($"{log}/{name}.wal", OpenMode.Create).Dispose();
             new SpareLearnerData(files, "/data", log).SetAside();
         }
