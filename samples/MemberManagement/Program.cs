@@ -27,7 +27,8 @@ async Task<MemberInfo> AddAsync(string peerUrl)
 {
     try
     {
-        // A cluster refuses new members until its members have been connected for 5 seconds.
+        // A cluster refuses new members until its members have been connected for 5 seconds. The new voter counts at
+        // once, so a cluster of one takes no writes until it runs. AddAndPromoteMemberAsync avoids that pause.
         return (await client.AddMemberAsync([peerUrl], isLearner: false, wait: TimeSpan.FromSeconds(30))).Member;
     }
     catch (EtcdException error) when (error.MayHaveHappened)

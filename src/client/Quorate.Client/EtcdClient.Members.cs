@@ -18,7 +18,10 @@ public partial class EtcdClient
         return [.. response.Members.Select(MemberInfo.Of)];
     }
 
-    /// <summary>Adds a voting member to the cluster. Start its process afterwards.</summary>
+    /// <summary>
+    /// Adds a voting member to the cluster. Start its process afterwards: it counts for the quorum at once, so a cluster of one
+    /// takes no writes until then.
+    /// </summary>
     /// <exception cref="EtcdException">
     /// The kind is <see cref="EtcdErrorKind.UnhealthyCluster"/> if a member is down or has been connected for under 5 seconds.
     /// </exception>

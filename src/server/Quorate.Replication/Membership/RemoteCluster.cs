@@ -51,7 +51,11 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     /// operator is then moving the hosts of that cluster to a new one, one at a time.
     /// </summary>
     internal bool ForbidsBootstrap(ulong clusterId, IReadOnlyList<string> peerUrls) => Lineage is { IsRebuilt: true }
-        && (ClusterId == clusterId || !Members.Any(member => member.HasPublished && member.IsAtAnyOf(peerUrls)));
+        && (ClusterId == clusterId || !HasSeenHost(peerUrls));
+
+    /// <summary>Whether a member of this cluster has run at one of these peer URLs.</summary>
+    internal bool HasSeenHost(IReadOnlyList<string> peerUrls) =>
+        Members.Any(member => member.HasPublished && member.IsAtAnyOf(peerUrls));
 
     /// <summary>Whether the reporting member belongs to a cluster with this id and lineage, as far as one can tell.</summary>
     internal bool IsOf(ulong clusterId, Lineage? lineage) => ClusterId == clusterId && !Lineage.Differ(Lineage, lineage);

@@ -128,6 +128,13 @@ public interface IPeerTransport
     /// </summary>
     Task<Mvcc.KeyHash?> GetHashAsync(ClusterMember member, long revision, CancellationToken cancellation);
 
+    /// <summary>
+    /// Requests the revision of a member of any cluster; null if it does not answer. It works before <see cref="Start"/>, and
+    /// costs that member a hash of its data.
+    /// </summary>
+    internal async Task<long?> GetRevisionAsync(ClusterMember member, ulong clusterId, CancellationToken cancellation) =>
+        (await GetHashAsync(member, 0, cancellation).ConfigureAwait(false))?.Revision;
+
     /// <summary>Closes all connections. No other method may be called afterwards.</summary>
     Task StopAsync();
 }

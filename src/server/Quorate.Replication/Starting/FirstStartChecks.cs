@@ -1,3 +1,4 @@
+using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
@@ -32,13 +33,27 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
 
         IReadOnlyList<ClusterMember> members = _initial.ToMembers(options.InitialClusterToken);
         ulong ownId = members.Single(member => member.Name == options.Name).Id;
+        ulong clusterId = MemberIds.OfCluster(members.Select(member => member.Id));
+        var wait = new OtherClusterWait(options, transport, log, clusterId);
+        while (await wait.MustWaitAsync(await AskBeforeBootstrapAsync(ownId, clusterId, cancellation).ConfigureAwait(false),
+            cancellation).ConfigureAwait(false))
+        {
+            await options.Time.PauseAsync(s_queryTimeout, cancellation).ConfigureAwait(false);
+        }
+
+        return new RemoteCluster(clusterId, members) { Lineage = Lineage.Founded };
+    }
+
+    /// <summary>Asks the other members of --initial-cluster, and throws if a response forbids this member to bootstrap.</summary>
+    private async Task<IEnumerable<(string Url, RemoteCluster? Answer)>> AskBeforeBootstrapAsync(ulong ownId, ulong clusterId,
+        CancellationToken cancellation)
+    {
         RemoteCluster?[] running = await AskEachAsync(s_queryTimeout, cancellation).ConfigureAwait(false);
         if (running.Any(cluster => cluster?.HasSeenStart(ownId) == true))
         {
             throw StartErrors.AlreadyStarted(ownId, options);
         }
 
-        ulong clusterId = MemberIds.OfCluster(members.Select(member => member.Id));
         foreach ((string url, RemoteCluster? other) in _otherUrls.Zip(running))
         {
             if (other?.ForbidsBootstrap(clusterId, options.PeerUrls) == true)
@@ -47,7 +62,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
             }
         }
 
-        return new RemoteCluster(clusterId, members) { Lineage = Lineage.Founded };
+        return _otherUrls.Zip(running);
     }
 
     /// <summary>Returns the running cluster that the flags describe, with the ids of its members.</summary>
@@ -223,7 +238,10 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
         Version own = options.CompatVersion, lowest = new(3, 0), highest = own;
         PeerVersion?[] versions = await Task.WhenAll(others.Select(member => transport.GetVersionAsync(member, cancellation)))
             .ConfigureAwait(false);
-        foreach (ClusterMember member in others)
+
+        // The response about a downgrade takes a quorum. If that depends on this member, asking would only prolong the outage.
+        bool hasQuorum = members.Where(member => !member.IsLearner).ToArray().HasMajority(member => member.Name != options.Name);
+        foreach (ClusterMember member in hasQuorum ? others : [])
         {
             if (await transport.GetDowngradeEnabledAsync(member, cancellation).ConfigureAwait(false) is { } downgrades)
             {

@@ -126,7 +126,7 @@ internal static class StartErrors
     private static string Replace(ulong id, MemberOptions options) =>
         $"run `etcdctl member remove {id:x}`, then {Rejoin(options)}";
 
-    private static string Add(MemberOptions options) =>
+    public static string Add(MemberOptions options) =>
         $"etcdctl member add {options.Name} --peer-urls={string.Join(',', options.PeerUrls)}";
 
     /// <summary>Advice for the operator if the database or the log is lost and cannot be replaced automatically.</summary>

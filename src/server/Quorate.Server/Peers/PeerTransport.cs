@@ -167,6 +167,9 @@ public sealed partial class PeerTransport : IPeerTransport
     public Task<KeyHash?> GetHashAsync(ClusterMember member, long revision, CancellationToken cancellation) =>
         _queries.GetHashAsync(member, Identity.ClusterId, _handler?.Lineage, revision, cancellation);
 
+    async Task<long?> IPeerTransport.GetRevisionAsync(ClusterMember member, ulong clusterId, CancellationToken cancellation) =>
+        (await _queries.GetHashAsync(member, clusterId, lineage: null, 0, cancellation).ConfigureAwait(false))?.Revision;
+
     public async Task StopAsync()
     {
         await _stopped.CancelAsync().ConfigureAwait(false);

@@ -25,6 +25,22 @@ public sealed class RestoreMistakeTests
         _joining.AssertRefused(_cluster[0]);
     }
 
+    [Theory]
+    [InlineData(3, true)]
+    [InlineData(1, false)]
+    public void A_lone_restore_warns_if_its_flags_name_other_members(int named, bool warns)
+    {
+        RestoreAlone(_cluster[0]);
+        _cluster.InitialCluster = [.. _cluster.InitialCluster.Take(named)];
+
+        _cluster[0].Start();
+        _cluster.Until(() => _cluster[0].Running.IsReady);
+
+        const string Text = "was restored as a cluster of one";
+        Assert.Equal(warns, _cluster[0].Lines.Any(line => line.Contains(Text, StringComparison.Ordinal)));
+        Assert.Equal(warns, ((IMember)_cluster[0].Running).Verdict.Concerns.Any(each => each.Text.Contains(Text)));
+    }
+
     [Fact]
     public void Members_that_missed_a_restore_do_not_start_beside_it()
     {

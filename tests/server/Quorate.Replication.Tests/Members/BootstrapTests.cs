@@ -41,6 +41,20 @@ public sealed class BootstrapTests
         cluster.Until(() => cluster[0].Running.IsReady);
     }
 
+    [Theory]
+    [InlineData(false, 0)]
+    [InlineData(true, 1)]
+    public void A_second_member_asks_nothing_that_needs_its_own_vote(bool isLearner, int questions)
+    {
+        var cluster = VirtualCluster.Started("a");
+        VirtualMember added = cluster.AddMachine("b");
+        cluster.Wait(cluster[0].Running.AddMemberAsync([added.PeerUrl], isLearner, CancellationToken.None));
+
+        added.Start(joins: true);
+
+        Assert.Equal(questions, added.DowngradeQuestions);
+    }
+
     [Fact]
     public void A_member_fails_to_start_if_the_initial_cluster_flag_has_a_duplicate_URL() => AssertStartFails(
         "initial cluster a=http://10.0.0.1:2380,b=http://10.0.0.1:2380 has duplicate url",
