@@ -24,25 +24,36 @@ internal static class StateFile
     /// <summary>Replaces the file in one step, so that a program that starts meanwhile never reads half of it.</summary>
     public static void Write(string path, IDictionary<string, string?> settings)
     {
-        string next = $"{path}.{Environment.ProcessId}.new";
-        var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
+        // The process id would not make the name unique: programs in containers that share a volume often have the same one.
+        string next = $"{path}.{Path.GetRandomFileName()}.new";
+        try
+        {
+            Create(next, settings);
+            File.Move(next, path, overwrite: true);
+        }
+        catch when (File.Exists(next))
+        {
+            File.Delete(next);
+            throw;
+        }
+    }
+
+    private static void Create(string path, IDictionary<string, string?> settings)
+    {
+        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
         if (!OperatingSystem.IsWindows())
         {
             options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
         }
 
-        using (var file = new FileStream(next, options))
-        using (var writer = new Utf8JsonWriter(file))
+        using var file = new FileStream(path, options);
+        using var writer = new Utf8JsonWriter(file);
+        writer.WriteStartObject();
+        foreach ((string name, string? value) in settings)
         {
-            writer.WriteStartObject();
-            foreach ((string name, string? value) in settings)
-            {
-                writer.WriteString(name, value);
-            }
-
-            writer.WriteEndObject();
+            writer.WriteString(name, value);
         }
 
-        File.Move(next, path, overwrite: true);
+        writer.WriteEndObject();
     }
 }

@@ -5,7 +5,6 @@ using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol;
-using Quorate.Storage.Files;
 using Quorate.Tools;
 
 namespace Quorate.Etcdctl.Commands;
@@ -36,12 +35,11 @@ internal static class SnapshotCommand
                 $"snapshot must be requested to one selected node, not multiple [{string.Join(' ', endpoints)}]");
         }
 
-        string path = context.Arguments[0], part = path + ".part";
+        string path = context.Arguments[0];
         try
         {
             endpoints = endpoints.Count > 1 ? [await ChooseAsync(context, endpoints).ConfigureAwait(false)] : endpoints;
-            string version = await DownloadAsync(context, endpoints, part).ConfigureAwait(false);
-            File.Move(part, path, overwrite: true);
+            string version = await DownloadAsync(context, endpoints, path).ConfigureAwait(false);
             Log("saved", ("path", path));
             context.Printer.Line($"Snapshot saved at {path}");
             if (version.Length > 0)
@@ -64,14 +62,7 @@ internal static class SnapshotCommand
                 UnauthorizedAccessException => "permission denied",
                 _ => error.Message,
             };
-            throw new CommandException(ExitCodes.Interrupted, $"could not open {part} (open {part}: {reason})");
-        }
-        finally
-        {
-            if (Directory.Exists(Path.GetDirectoryName(Path.GetFullPath(part))))
-            {
-                File.Delete(part);
-            }
+            throw new CommandException(ExitCodes.Interrupted, $"could not open {path}.part (open {path}.part: {reason})");
         }
     }
 
@@ -103,19 +94,14 @@ internal static class SnapshotCommand
             "no member has confirmed that its data is current (--endpoints selects one regardless)", failure);
     }
 
-    private static async Task<string> DownloadAsync(CtlContext context, IReadOnlyList<string> endpoints, string part)
+    private static async Task<string> DownloadAsync(CtlContext context, IReadOnlyList<string> endpoints, string path)
     {
         const int HashSize = 32, Sector = 512;
         await using EtcdClient client = await context.ConnectAsync(endpoints).ConfigureAwait(false);
         await CtlContext.WaitForMemberAsync(client, CancellationToken.None, context.CommandTimeout).ConfigureAwait(false);
-        var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
-        }
-
-        await using var file = new FileStream(part, options);
-        Log("created temporary db file", ("path", part));
+        using var partial = new PartialFile(path);
+        FileStream file = partial.Stream;
+        Log("created temporary db file", ("path", partial.Name));
         long started = Stopwatch.GetTimestamp();
 
         // Use a time limit only if the user has set one, because a large database takes long.
@@ -138,9 +124,9 @@ internal static class SnapshotCommand
             throw new CommandException(ExitCodes.Interrupted, $"sha256 checksum not found [bytes: {file.Length}]");
         }
 
-        FileSync.Run(file);
         Log("fetched snapshot", ("endpoint", endpoints[0]), ("size", GoText.Size(file.Length)),
             ("took", GoText.Duration(Stopwatch.GetElapsedTime(started))), ("etcd-version", version));
+        partial.Commit();
         return version;
     }
 

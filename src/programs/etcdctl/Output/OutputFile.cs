@@ -1,5 +1,3 @@
-using Quorate.Storage.Files;
-
 namespace Quorate.Etcdctl.Output;
 
 /// <summary>
@@ -8,8 +6,7 @@ namespace Quorate.Etcdctl.Output;
 /// </summary>
 internal sealed class OutputFile : IDisposable
 {
-    private readonly string _path;
-    private readonly string? _partial;
+    private readonly PartialFile? _partial;
     private readonly FileStream _file;
 
     public OutputFile(string path)
@@ -20,26 +17,17 @@ internal sealed class OutputFile : IDisposable
         if (old is not null && (!old.CanSeek || old.Length == 0 || path == "/dev/stdout"))
         {
             _ = old.CanSeek ? old.Seek(0, SeekOrigin.End) : 0;
-            (_path, _file) = (path, old);
+            _file = old;
         }
         else
         {
             old?.Dispose();
-            _path = old is null ? path
-                : File.ResolveLinkTarget(Path.GetFullPath(path), returnFinalTarget: true)?.FullName ?? path;
-            _partial = $"{_path}.{Random.Shared.Next():x}.part";
-            var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
-            if (!OperatingSystem.IsWindows())
-            {
-                options.UnixCreateMode = old is null ? UnixFileMode.UserRead | UnixFileMode.UserWrite
-                    : File.GetUnixFileMode(_path);
-            }
-
-            _file = new FileStream(_partial, options);
+            path = old is null ? path : File.ResolveLinkTarget(Path.GetFullPath(path), returnFinalTarget: true)?.FullName ?? path;
+            _partial = new PartialFile(path);
+            _file = _partial.Stream;
             if (!OperatingSystem.IsWindows() && old is not null)
             {
-                // The umask may have removed permissions when the file was created, so the mode of the old file is set again.
-                File.SetUnixFileMode(_file.SafeFileHandle, File.GetUnixFileMode(_path));
+                File.SetUnixFileMode(_file.SafeFileHandle, File.GetUnixFileMode(path));
             }
         }
 
@@ -51,26 +39,8 @@ internal sealed class OutputFile : IDisposable
     public void Commit()
     {
         Writer.Flush();
-        if (_partial is not null)
-        {
-            FileSync.Run(_file);
-            _file.Dispose();
-            File.Move(_partial, _path, overwrite: true);
-        }
+        _partial?.Commit();
     }
 
-    public void Dispose()
-    {
-        try
-        {
-            _file.Dispose();
-        }
-        finally
-        {
-            if (_partial is not null)
-            {
-                File.Delete(_partial);
-            }
-        }
-    }
+    public void Dispose() => ((IDisposable?)_partial ?? _file).Dispose();
 }

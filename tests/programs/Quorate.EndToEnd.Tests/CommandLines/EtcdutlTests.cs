@@ -53,7 +53,7 @@ public sealed class EtcdutlTests(OneMember member) : IClassFixture<OneMember>
             }
 
             Assert.Equal(32, new FileInfo(path).Length % 512);
-            Assert.False(File.Exists(path + ".part"));
+            Assert.Empty(Directory.GetFiles(Path.GetDirectoryName(path)!, "*.part"));
             await AssertAsync("simple", "^[0-9a-f]+, [0-9]+, [0-9]+, [0-9.]+ [kM]B, 3\\.7\\.0\n$");
             await AssertAsync("json",
                 "^{\"hash\":[0-9]+,\"revision\":[0-9]+,\"totalKey\":[0-9]+,\"totalSize\":[0-9]+,\"version\":\"3\\.7\\.0\"}\n$");
