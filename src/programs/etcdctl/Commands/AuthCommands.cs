@@ -150,6 +150,11 @@ internal static class AuthCommands
     {
         IReadOnlyList<string> names = Require(context, 1, "user passwd command requires user name as its argument");
         var request = new AuthUserChangePasswordRequest { Name = names[0], Password = NewPassword(context, names[0]) };
+        if (request.Password.Length == 0)
+        {
+            throw CommandException.BadArguments("empty password");
+        }
+
         AuthUserChangePasswordResponse response = await CallAsync(context, (auth, options) =>
             auth.UserChangePasswordAsync(request, options)).ConfigureAwait(false);
         Print(context, response, response.Header, "Password updated");

@@ -24,6 +24,13 @@ internal static partial class KnownDifferences
         ours == theirs || IsOtherFaultOfTxn(step, ours, theirs) || IsBesideCompaction(step, ours, theirs)
         || LacksLeases(step, ours, theirs) || (ReportsKeptRight(ours) && !theirs.StartsWith("error", StringComparison.Ordinal));
 
+    /// <summary>
+    /// Quorate refuses a password for a user who was added without one. etcd ignores the password, so a change without any has
+    /// the same effect and response, and is sent after such a refusal.
+    /// </summary>
+    public static bool RefusesPassword(string answer) =>
+        answer.StartsWith("error 9 etcdserver: this user was added without a password", StringComparison.Ordinal);
+
     /// <summary>Whether a grant was applied, but has not lowered a permission. etcd reports success (spec 03 §6.2).</summary>
     public static bool ReportsKeptRight(string answer) =>
         answer.StartsWith("error 9 etcdserver: the permission was added, but", StringComparison.Ordinal);

@@ -55,6 +55,15 @@ internal sealed class RandomUsers(Random random, State state, RandomKeys keys, G
     public static Step LogIn(string user, string password) =>
         new($"log in {user} with '{password}'", side => side.LogInAsync(user, password));
 
+    /// <inheritdoc cref="KnownDifferences.RefusesPassword"/>
+    private static Step ChangePassword(string? caller, AuthUserChangePasswordRequest change)
+    {
+        Step Of(AuthUserChangePasswordRequest sent) =>
+            Step.Of(caller, sent, (side, request, options) => side.Calls.Auth.UserChangePasswordAsync(request, options));
+        return new Step(Of(change).Request, async side => await Of(change).RunAsync(side) is var answer
+            && KnownDifferences.RefusesPassword(answer) ? await Of(new() { Name = change.Name }).RunAsync(side) : answer);
+    }
+
     public Step Next()
     {
         ByteString key = keys.Key();
@@ -76,11 +85,9 @@ internal sealed class RandomUsers(Random random, State state, RandomKeys keys, G
                 return Step.Of(caller, new AuthUserDeleteRequest { Name = state.IsAuthOn && random.Next(4) == 0 ? "root" : user },
                     (side, request, options) => side.Calls.Auth.UserDeleteAsync(request, options));
             case 2 when random.Next(3) == 0:
-                return Step.Of(caller, new AuthUserChangePasswordRequest { Name = user, HashedPassword = Pick(s_hashes) },
-                    (side, request, options) => side.Calls.Auth.UserChangePasswordAsync(request, options));
+                return ChangePassword(caller, new() { Name = user, HashedPassword = Pick(s_hashes) });
             case 2:
-                return Step.Of(caller, new AuthUserChangePasswordRequest { Name = user, Password = Pick(s_passwords) },
-                    (side, request, options) => side.Calls.Auth.UserChangePasswordAsync(request, options));
+                return ChangePassword(caller, new() { Name = user, Password = Pick(s_passwords) });
             case 3 or 4:
                 return Step.Of(caller, new AuthUserGrantRoleRequest { User = user, Role = role },
                     (side, request, options) => side.Calls.Auth.UserGrantRoleAsync(request, options));

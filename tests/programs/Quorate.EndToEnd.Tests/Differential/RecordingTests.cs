@@ -83,6 +83,12 @@ public sealed class RecordingTests(ITestOutputHelper output)
             number++;
             var call = RecordedCall.Parse(line);
             string answer = await AskAsync(channel.CreateCallInvoker(), call, tokens);
+            if (call.Request is AuthUserChangePasswordRequest change && KnownDifferences.RefusesPassword(answer))
+            {
+                var empty = new AuthUserChangePasswordRequest { Name = change.Name };
+                answer = await AskAsync(channel.CreateCallInvoker(), call with { Request = empty }, tokens);
+            }
+
             string words = call.Request is HashKVRequest ? $"hash {call.Request}"
                 : $"{call.User ?? "-"}: {call.Request.Descriptor.Name} {call.Request}";
             if (!KnownDifferences.AreEqual(new Step(words, _ => Task.FromResult("")), answer, call.Answer))

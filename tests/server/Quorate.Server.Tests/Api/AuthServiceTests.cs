@@ -39,6 +39,23 @@ public sealed class AuthServiceTests : IAsyncLifetime
         Assert.Equal(5UL, _auth.AuthStatus(new AuthStatusRequest()).AuthRevision);
     }
 
+    [Theory]
+    [InlineData("new", "")]
+    [InlineData("", "aGFzaA==")]
+    public void A_user_without_a_password_gets_none_and_only_root_learns_why(string password, string hash)
+    {
+        _auth.UserAdd(new AuthUserAddRequest { Name = "bare", Options = new() { NoPassword = true } });
+        string root = Enable();
+        ulong revision = _auth.AuthStatus(new AuthStatusRequest()).AuthRevision;
+        var change = new AuthUserChangePasswordRequest { Name = "bare", Password = password, HashedPassword = hash };
+
+        (int code, string text) = Failure(() => _auth.UserChangePassword(change, With("token", root)));
+
+        Assert.Equal((9, revision), (code, _auth.AuthStatus(new AuthStatusRequest()).AuthRevision));
+        Assert.Contains("add another user with a password", text);
+        Assert.Equal("etcdserver: user name is empty", Failure(() => _auth.UserChangePassword(change)).Text);
+    }
+
     [Fact]
     public async Task A_user_may_make_only_the_requests_that_its_roles_permit()
     {

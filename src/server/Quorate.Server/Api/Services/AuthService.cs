@@ -92,6 +92,11 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
     {
         AuthUserChangePasswordRequest logged = request.Clone();
         CheckHashCanBeLogged(request.HashedPassword);
+        if (request.Password.Length + request.HashedPassword.Length > 0)
+        {
+            await CheckTakesPasswordAsync(request, context).ConfigureAwait(false);
+        }
+
         if (logged.Password.Length > 0 && LogsHashes)
         {
             await CheckAsync(new InternalRaftRequest { AuthUserChangePassword = request }, context).ConfigureAwait(false);
@@ -211,5 +216,25 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
         }
 
         return caller;
+    }
+
+    /// <summary>
+    /// Refuses a password for a user who was added without one. etcd reports success, but every login still fails.
+    /// </summary>
+    private async Task CheckTakesPasswordAsync(AuthUserChangePasswordRequest request, ServerCallContext context)
+    {
+        bool TakesNone() => services.Member.Auth.View.Users.GetValueOrDefault(request.Name) is { Options.NoPassword: true };
+        if (TakesNone())
+        {
+            // Only a caller who may change the password may learn about the user, who may also just have been added again.
+            await CheckAsync(new InternalRaftRequest { AuthUserChangePassword = request }, context).ConfigureAwait(false);
+            await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
+        }
+
+        if (TakesNone())
+        {
+            throw new EtcdException(StatusCode.FailedPrecondition, "etcdserver: this user was added without a password, and "
+                + "cannot get one; add another user with a password, and grant it the same roles");
+        }
     }
 }
