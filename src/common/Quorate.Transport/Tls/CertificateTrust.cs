@@ -50,7 +50,8 @@ internal sealed class CertificateTrust
                 PemFile.CheckComplete(path, content);
             }
 
-            return new TrustAnchors(PemFile.Certificates(path, content));
+            (X509Certificate2Collection found, bool hasDamage) = PemFile.Authorities(path, content);
+            return new TrustAnchors(found) { IsIncomplete = hasDamage };
         }));
 
     /// <summary>

@@ -58,7 +58,7 @@ internal static class PemFile
     /// <summary>Returns all certificates of a file, in order. There is at least one.</summary>
     public static X509Certificate2Collection Certificates(string path, byte[] content)
     {
-        string text = Decode(content);
+        string text = DecodeBundle(content);
         var found = new X509Certificate2Collection();
         try
         {
@@ -73,12 +73,39 @@ internal static class PemFile
     }
 
     /// <summary>
+    /// Returns the certificates of a file of CAs, and whether it has further ones that are damaged. As in etcd, a block with
+    /// OpenSSL's label for CAs counts too, unless it carries trust settings, which this code would not honour.
+    /// </summary>
+    public static (X509Certificate2Collection Found, bool HasDamage) Authorities(string path, byte[] content)
+    {
+        string text = DecodeBundle(content);
+        var plain = new StringBuilder();
+        for (ReadOnlySpan<char> rest = text; PemEncoding.TryFind(rest, out PemFields found); rest = rest[found.Location.End..])
+        {
+            byte[] data = Convert.FromBase64String(rest[found.Base64Data].ToString());
+            if (rest[found.Label] is CertificateLabel || (rest[found.Label] is $"TRUSTED {CertificateLabel}" && IsOneValue(data)))
+            {
+                plain.AppendLine(PemEncoding.WriteString(CertificateLabel, data));
+            }
+        }
+
+        X509Certificate2Collection all = Certificates(path, plain.Length > 0 ? Encoding.ASCII.GetBytes($"{plain}") : content);
+
+        // Each certificate has its label twice, and a damaged one at least once.
+        return (all, text.AsSpan().Count($"{CertificateLabel}---") > 2 * all.Count);
+
+        static bool IsOneValue(byte[] data) =>
+            AsnDecoder.TryReadEncodedValue(data, AsnEncodingRules.BER, out _, out _, out _, out int length)
+            && length == data.Length;
+    }
+
+    /// <summary>
     /// Throws if a file ends within a PEM block, as one that is still being written does. Parsing would silently drop that
     /// certificate.
     /// </summary>
     public static void CheckComplete(string path, byte[] content)
     {
-        ReadOnlySpan<char> rest = Decode(content);
+        ReadOnlySpan<char> rest = DecodeBundle(content);
         while (PemEncoding.TryFind(rest, out PemFields found))
         {
             rest = rest[found.Location.End..];
@@ -93,7 +120,7 @@ internal static class PemFile
     /// <summary>Returns the private keys of a file as PEM text.</summary>
     public static string Key(string path, byte[] content)
     {
-        string text = Decode(content);
+        string text = DecodeBundle(content);
         IReadOnlyList<string> labels = Labels(text);
         string? key = labels.FirstOrDefault(label => label.EndsWith(KeyEnding, StringComparison.Ordinal));
         if (key is null)
@@ -177,6 +204,13 @@ internal static class PemFile
         using var reader = new StreamReader(new MemoryStream(content), Encoding.Latin1, detectEncodingFromByteOrderMarks: true);
         return reader.ReadToEnd();
     }
+
+    /// <summary>
+    /// Decodes a file to which others may have been appended, each in its own encoding. PEM is ASCII, so it suffices to drop
+    /// their byte order marks and the zero bytes of UTF-16.
+    /// </summary>
+    private static string DecodeBundle(byte[] content) => Decode(content).Replace("\0", "").Replace('\uFEFF', '\n')
+        .Replace("\u00EF\u00BB\u00BF", "\n").Replace("\u00FF\u00FE", "\n").Replace("\u00FE\u00FF", "\n");
 
     /// <summary>Returns the labels of all PEM blocks in a text.</summary>
     private static List<string> Labels(string text)

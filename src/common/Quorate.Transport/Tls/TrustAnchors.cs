@@ -28,6 +28,9 @@ internal sealed class TrustAnchors(X509Certificate2Collection certificates)
 
     public X509Certificate2Collection Certificates => certificates;
 
+    /// <summary>Whether their file has further certificates, which could not be read.</summary>
+    public bool IsIncomplete { get; init; }
+
     /// <summary>
     /// The CAs that a server names in the handshake, so that a client with several keys can choose. Null if their names exceed
     /// <c>MaxAnnouncedBytes</c>, and on Windows, which can name only the CAs of a system store.

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 using Quorate.Server.Logging;
 using Quorate.Transport.Tls;
 
@@ -12,7 +13,10 @@ internal static class SelfSignedCertificate
     private const int DaysOfYear = 365;
     private const int SerialBytes = 16;
 
-    /// <summary>Generates cert.pem and key.pem in a directory, unless both exist already. Returns their paths.</summary>
+    /// <summary>
+    /// Generates cert.pem and key.pem in a directory, unless both exist already. An empty file, which a power failure can leave,
+    /// counts as missing. Returns their paths.
+    /// </summary>
     /// <param name="hosts">The IP addresses and DNS names for which the certificate is valid.</param>
     /// <param name="years">The validity in years of 365 days.</param>
     public static (string CertFile, string KeyFile) Ensure(string directory, IEnumerable<string> hosts, long years, EtcdLog log)
@@ -23,7 +27,7 @@ internal static class SelfSignedCertificate
         }
 
         string certFile = Path.Combine(directory, "cert.pem"), keyFile = Path.Combine(directory, "key.pem");
-        if (File.Exists(certFile) && File.Exists(keyFile))
+        if (HasContent(certFile) && HasContent(keyFile))
         {
             return (certFile, keyFile);
         }
@@ -42,7 +46,8 @@ internal static class SelfSignedCertificate
         using X509Certificate2 certificate = Make(key, hosts, begin, end);
         log.Warn("automatically generate certificates", ("certificate-validity-bound-not-after", end));
 
-        // Write the key first, so that a crash cannot leave a certificate without its key.
+        // The certificate goes first and comes last, so that a crash cannot leave one beside another key, or none.
+        File.Delete(certFile);
         Write(keyFile, key.ExportECPrivateKeyPem(), UnixFileMode.UserRead | UnixFileMode.UserWrite);
         log.Info("created key file", ("path", keyFile));
         Write(certFile, certificate.ExportCertificatePem(),
@@ -109,6 +114,8 @@ internal static class SelfSignedCertificate
         return request.Create(request.SubjectName, X509SignatureGenerator.CreateForECDsa(key), begin, end, serial);
     }
 
+    private static bool HasContent(string path) => new FileInfo(path) is { Exists: true, Length: > 0 };
+
     private static void Write(string path, string text, UnixFileMode mode)
     {
         var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };
@@ -117,8 +124,8 @@ internal static class SelfSignedCertificate
             options.UnixCreateMode = mode;
         }
 
-        using var file = new StreamWriter(path, options);
-        file.Write(text);
-        file.Write('\n');
+        using var file = new FileStream(path, options);
+        file.Write(Encoding.ASCII.GetBytes($"{text}\n"));
+        file.Flush(flushToDisk: true);
     }
 }

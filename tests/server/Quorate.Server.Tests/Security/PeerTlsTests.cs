@@ -78,6 +78,20 @@ public sealed class PeerTlsTests : IDisposable
         await server.AssertRejectsAsync(_place.PeerPort, "bad certificate", "client certificate authentication failed", other);
     }
 
+    [Theory]
+    [InlineData("key.pem")]
+    [InlineData("cert.pem")]
+    public async Task A_member_generates_its_auto_TLS_files_again_if_one_is_empty(string name)
+    {
+        string[] flags = ["--auto-tls", "--peer-auto-tls"];
+        await (await RunningServer.StartAsync(_directory, _place, flags)).DisposeAsync();
+        File.WriteAllText(Path.Combine(_directory, "data", "fixtures", "client", name), "");
+
+        await using RunningServer again = await RunningServer.StartAsync(_directory, _place, flags);
+
+        Assert.Equal("O=etcd", (await again.ConnectAsync(_place.ClientPort)).Certificate.Subject);
+    }
+
     [Fact]
     public async Task A_member_reuses_its_generated_auto_TLS_certificate_after_a_restart()
     {

@@ -13,7 +13,7 @@ internal sealed class CertificateMonitor(Member member, IReadOnlyList<TlsCertifi
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(2);
 
     private volatile UsedCertificate[] _used = [];
-    private string[] _problems = [];
+    private string[]? _problems;
 
     public void Start()
     {
@@ -45,8 +45,9 @@ internal sealed class CertificateMonitor(Member member, IReadOnlyList<TlsCertifi
             .DistinctBy(each => (each.Subject, each.Use))];
         string[] problems = [.. found.SelectMany(each => each.Problems)];
 
-        // Report only problems that the previous check found too, because a file that is being rewritten is invalid for a moment.
-        IEnumerable<Concern> lasting = problems.Intersect(_problems)
+        // After the start, report only problems that the previous check found too, because a file that is being rewritten is
+        // invalid for a moment.
+        IEnumerable<Concern> lasting = problems.Intersect(_problems ?? problems)
             .Select(problem => new Concern(ConcernKind.TlsFileInvalid, member.Id, $"{member.Options.Name} {problem}"));
         member.Findings.Report("certificates",
         [

@@ -46,6 +46,10 @@ internal sealed class TlsCertificateInspector(string name, ICertificateSource? o
         UsedCertificate[] used = [.. chain.Take(1).Select(DescribeOwn), .. DescribeCas(chain, anchors, hasValidPath)];
         List<string> problems = [.. new[] { own?.Error, trust.Error }.OfType<IOException>()
             .Select(error => $"keeps using the earlier content of a file, so repair it before a restart: {error.Message}")];
+        if (anchors is { IsIncomplete: true })
+        {
+            problems.Add($"does not trust every CA in {caFile}, because one is damaged or has trust settings. Replace it");
+        }
 
         // Peers usually have certificates from the same CA, so a CA file that does not verify the member's own certificate
         // suggests that it will refuse its peers. Some setups are like that on purpose, so this is reported only if the file did

@@ -1,0 +1,53 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using Quorate.Transport.Tls;
+
+namespace Quorate.Transport.Tests;
+
+/// <summary>A second CA is appended to a file, in the forms that editors, shells and OpenSSL give it.</summary>
+public sealed class CaBundleTests
+{
+    [Theory]
+    [InlineData("clean", 2, false)]
+    [InlineData("UTF-8 with a mark", 2, false)]
+    [InlineData("UTF-16", 2, false)]
+    [InlineData("UTF-16 with a mark", 2, false)]
+    [InlineData("trusted", 2, false)]
+    [InlineData("a request", 1, false)]
+    [InlineData("trusted, with settings", 1, true)]
+    [InlineData("without one character", 1, true)]
+    [InlineData("without its first line", 1, true)]
+    [InlineData("without its last line", 1, true)]
+    public void An_appended_CA_is_read_or_reported(string form, int count, bool hasDamage)
+    {
+        using X509Certificate2 first = Create("first"), second = Create("second");
+        string text = second.ExportCertificatePem() + "\n";
+        byte[] addition = form switch
+        {
+            "UTF-8 with a mark" => Encoding.UTF8.GetBytes($"\uFEFF{text}"),
+            "UTF-16" => Encoding.Unicode.GetBytes(text),
+            "UTF-16 with a mark" => Encoding.Unicode.GetBytes($"\uFEFF{text}"),
+            "trusted" => PemEncoding.WriteUtf8("TRUSTED CERTIFICATE"u8, second.RawData),
+            "trusted, with settings" => PemEncoding.WriteUtf8("TRUSTED CERTIFICATE"u8, [.. second.RawData, 0x30, 0]),
+            "a request" => PemEncoding.WriteUtf8("CERTIFICATE REQUEST"u8, second.RawData),
+            "without one character" => Encoding.ASCII.GetBytes(text.Remove(90, 1)),
+            "without its first line" => Encoding.ASCII.GetBytes(text[text.IndexOf('\n')..]),
+            "without its last line" => Encoding.ASCII.GetBytes(text[..text.IndexOf("-----END", StringComparison.Ordinal)]),
+            _ => Encoding.ASCII.GetBytes(text),
+        };
+
+        (X509Certificate2Collection found, bool isDamaged) =
+            PemFile.Authorities("ca.crt", [.. Encoding.ASCII.GetBytes(first.ExportCertificatePem() + "\n"), .. addition]);
+
+        Assert.Equal(((string[])["CN=first", "CN=second"])[..count], found.Select(each => each.Subject));
+        Assert.Equal(hasDamage, isDamaged);
+    }
+
+    private static X509Certificate2 Create(string name)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        return new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256)
+            .CreateSelfSigned(DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch.AddYears(100));
+    }
+}
