@@ -379,8 +379,24 @@ public sealed class MemoryQuotaTests
         _cluster.Until(() => upgraded.Running.Keyspace.KeyCount == 0);
     }
 
+    [Fact]
+    public void A_declined_start_is_declined_again_although_a_voter_is_briefly_away()
+    {
+        VirtualMember other = _small[1], upgraded = StopAndShrinkOne(keys: 103);
+        _cluster.Machines.ForEach(ImitateFormerRule);
+        other.IsConnected = false;
+        Task<Server.Replication.Member> start =
+            Server.Replication.Member.StartAsync(upgraded.Options(joins: false), upgraded, CancellationToken.None);
+
+        _cluster.RunFor(TimeSpan.FromSeconds(6));
+        other.IsConnected = true;
+
+        Assert.Throws<BootstrapException>(() => _cluster.Wait(start));
+    }
+
     [Theory]
     [InlineData(90, true, "")]
+    [InlineData(100, true, "")]
     [InlineData(103, false, "")]
     [InlineData(103, true, "down")]
     [InlineData(103, true, "full")]

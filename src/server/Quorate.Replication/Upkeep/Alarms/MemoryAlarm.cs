@@ -31,7 +31,7 @@ internal sealed class MemoryAlarm(MemberContext local, Applier applier, Proposer
     /// A voter has room if its data is below this share of its limit. The gap keeps the alarm from coming and going with each
     /// write.
     /// </summary>
-    public const double ClearShare = 0.95;
+    private const double ClearShare = 0.95;
 
     private static readonly TimeSpan s_askInterval = TimeSpan.FromSeconds(1);
 

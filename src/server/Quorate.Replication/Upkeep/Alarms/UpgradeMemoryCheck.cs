@@ -16,8 +16,13 @@ namespace Quorate.Replication.Upkeep.Alarms;
 internal static class UpgradeMemoryCheck
 {
     /// <summary>
+    /// How long a voter may be away before the quorum is taken to need this member. A restart normally takes less.
+    /// </summary>
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(30);
+
+    /// <summary>
     /// Throws a <see cref="BootstrapException"/> if a voter on 0.6.0 has too much data for this member, and a quorum has room
-    /// without it. A member that is needed for such a quorum always starts, so the voters cannot all decline.
+    /// without it. A member that is needed for such a quorum starts in the end, so the voters cannot all decline.
     /// </summary>
     public static async Task RunAsync(MemberContext local, Keyspace keyspace, CancellationToken cancellation)
     {
@@ -27,22 +32,34 @@ internal static class UpgradeMemoryCheck
             return;
         }
 
-        ClusterMember[] voters = local.Cluster.Voters;
+        (ClusterMember[] voters, TimeProvider time) = (local.Cluster.Voters, local.Options.Time);
         long limit = local.Options.Heap.DataLimit;
-        PeerAnswer[] answers = await local.AskOthersAsync(voters, cancellation).ConfigureAwait(false);
-        ContactListResponse?[] withRoom = [.. answers.Where(answer => answer.IsSound).Select(answer => answer.Cluster!.Report)
-            .Where(report => report is not { DataLimit: > 0 } || !Fills(report, report.DataLimit))];
-        if (withRoom.Length >= Majority.Of(voters.Length)
-            && withRoom.FirstOrDefault(report => VoterMemory.IsOld(report) && Fills(report!, limit)) is { } old)
+        for (long start = time.GetTimestamp(); time.GetElapsedTime(start) < s_patience;)
         {
-            throw new BootstrapException($"this member has too little memory for the data: keys, leases and users take "
-                + $"{ByteSize.Format(old.DataBytes)}, and its limit is {ByteSize.Format(limit)}")
+            PeerAnswer[] answers = await local.AskOthersAsync(voters, cancellation).ConfigureAwait(false);
+            ContactListResponse?[] withRoom = [.. answers.Where(answer => answer.IsSound).Select(answer => answer.Cluster!.Report)
+                .Where(report => report is not { DataLimit: > 0 } || report.DataBytes < report.DataLimit)];
+
+            ContactListResponse? old =
+                Array.Find(withRoom, each => each is { HasPackableBytes: false } && each.DataBytes >= limit);
+            if (old is null)
             {
-                Advice = "The voters on 0.6.0 would refuse all writes if it started. The cluster continues, and the data "
-                    + "directory is intact. Give this member more memory, shrink the data, or go back to 0.6.0",
-            };
+                return;
+            }
+
+            if (withRoom.Length >= Majority.Of(voters.Length) && VoterMemory.IsOld(old))
+            {
+                throw Refusal(old.DataBytes, limit);
+            }
+
+            await time.PauseAsync(local.Options.ElectionTimeout, cancellation).ConfigureAwait(false);
         }
     }
 
-    private static bool Fills(ContactListResponse voter, long limit) => voter.DataBytes >= MemoryAlarm.ClearShare * limit;
+    private static BootstrapException Refusal(long data, long limit) => new("this member has too little memory for the data: "
+        + $"keys, leases and users take {ByteSize.Format(data)}, and its limit is {ByteSize.Format(limit)}")
+    {
+        Advice = "The voters on 0.6.0 would refuse all writes if it started. The cluster continues, and the data directory is "
+            + "intact. Stop its service, and upgrade no other member. Give it more memory, shrink the data, or go back to 0.6.0",
+    };
 }
