@@ -95,9 +95,9 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             HostState[] others = await gate.CheckStartAsync(data, data.Lineage.Current, cancellation).ConfigureAwait(false);
             Version version = await PrepareRestartAsync(data.Id, data.Cluster.View, others, cancellation).ConfigureAwait(false);
             factory.Options = factory.Options with { CompatVersion = version, AwaitsAdmission = gate.IsColdStart };
-            if (data.Cluster.View.Members.GetValueOrDefault(data.Id) is null or { IsLearner: true, HasPublished: false })
+            if (data.Cluster.View.Members.GetValueOrDefault(data.Id) is not { IsLearner: false })
             {
-                // The first copy of the data was interrupted. It may take any time, so probes must not wait for it.
+                // A learner may have much to copy, so probes and the service manager must not wait until it has caught up.
                 await AnswerProbesAsync(IsSpare(_options, data.Id)).ConfigureAwait(false);
             }
         }

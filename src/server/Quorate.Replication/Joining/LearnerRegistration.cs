@@ -184,7 +184,8 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
 
     private void CheckFitness(RemoteCluster[] voters, bool isAdded)
     {
-        var capacity = HostCapacityCheck.Of(Quota.Of(options.QuotaBackendBytes), FindFreeSpace(),
+        long quota = settings.StaysLearner ? long.MaxValue : Quota.Of(options.QuotaBackendBytes);
+        var capacity = HostCapacityCheck.Of(quota, FindFreeSpace(),
             new HeapPlan(options.HeapLimit, options.MemoryBytes).DataLimit, voters.Select(voter => voter.Report));
         _candidacy?.Capacity = capacity;
         if (capacity.Obstacle.Length > 0)
@@ -332,10 +333,11 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         ClusterMember[] learners = [.. listing.Members.Where(member => member.IsLearner && !HasOwnUrl(member))];
         if (learners.Length >= Math.Max(options.MaxLearners, 1))
         {
-            throw new JoinWaitException("waiting to join, because the cluster has reached its learner limit",
+            throw new JoinWaitException(
+                $"waiting to join, because the learners use up this member's --max-learners={options.MaxLearners}",
                 string.Join("; ", learners.Select(learner => $"{learner.Label} is a learner")),
-                $"if this persists, promote it, run `etcdctl member remove {learners[0].HexId}`, or raise --max-learners on all "
-                + "members");
+                "if this persists, give all members a --max-learners above the number of replicas. Promote or remove any other "
+                + $"learner, as with `etcdctl member remove {learners[0].HexId}`");
         }
     }
 

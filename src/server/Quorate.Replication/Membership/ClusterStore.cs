@@ -163,8 +163,8 @@ public sealed class ClusterStore
     }
 
     /// <summary>
-    /// Returns the error for a change that the current membership does not allow, or null. All members with the same
-    /// --max-learners get the same result (spec 04 §8.6). The client that requested the change receives the error.
+    /// Returns the error for a change that the current membership does not allow, or null. All members get the same result
+    /// (spec 04 §8.6, and <see cref="LearnerAddition"/>). The client that requested the change receives the error.
     /// </summary>
     public EtcdException? Validate(ConfChange change, out ClusterMember? member, out bool isPromotion)
     {
@@ -202,7 +202,8 @@ public sealed class ClusterStore
                     return EtcdErrors.PeerUrlsExist;
                 }
 
-                return change.Type == ConfChangeType.AddLearnerNode && view.Sorted.Count(each => each.IsLearner) >= _maxLearners
+                return change.Type == ConfChangeType.AddLearnerNode
+                    && view.Sorted.Count(each => each.IsLearner) >= (LearnerAddition.LimitOf(change.Context.Span) ?? _maxLearners)
                     ? EtcdErrors.TooManyLearners.With("promote or remove a learner, or raise --max-learners on all members")
                     : null;
             case ConfChangeType.RemoveNode:

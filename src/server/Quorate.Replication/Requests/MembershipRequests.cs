@@ -31,7 +31,8 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
         }
 
         ConfChangeType type = isLearner ? ConfChangeType.AddLearnerNode : ConfChangeType.AddNode;
-        await proposer.ProposeChangeAsync(type, member.Id, member.ToJson(), cancellation).ConfigureAwait(false);
+        byte[] context = isLearner ? LearnerAddition.ContextOf(member, _options.MaxLearners) : member.ToJson();
+        await proposer.ProposeChangeAsync(type, member.Id, context, cancellation).ConfigureAwait(false);
         return member;
     }
 

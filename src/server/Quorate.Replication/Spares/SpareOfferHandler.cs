@@ -130,8 +130,8 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer 
         {
             ClusterMember added = members.NewMember([.. spare.PeerUrls], isLearner: true);
             added = seat.Leaving is null ? added : added with { Id = SeatHandover.IdAfter(view, seat.Leaving.Id, added.Id) };
-            await changes.ProposeAsync(view, ConfChangeType.AddLearnerNode, added.Id, added.ToJson(), IsWilling)
-                .ConfigureAwait(false);
+            await changes.ProposeAsync(view, ConfChangeType.AddLearnerNode, added.Id,
+                LearnerAddition.ContextOf(added, local.Options.MaxLearners), IsWilling).ConfigureAwait(false);
             _spreads = seat.IsForSpread ? (RecentSpreads + 1, begun) : _spreads;
             local.Changes.Record("MemberAdd", $"added {spare.Name} as a learner, because {seat.Reason}");
             Announce(seat, spare, isCopying: true);

@@ -58,21 +58,30 @@ public sealed class JoinTests
     }
 
     [Theory]
-    [InlineData(false, false)]
-    [InlineData(true, null)]
-    public void A_restarted_learner_waits_at_its_ports_only_if_it_has_never_caught_up(bool hasCaughtUp, bool? waitsAsSpare)
+    [InlineData(true, false)]
+    [InlineData(false, null)]
+    public void After_a_restart_only_a_learner_answers_probes_before_it_serves(bool staysLearner, bool? waitsAsSpare)
     {
         VirtualMember added = _cluster.AddMachine("d");
-        var settings = new JoinSettings([_cluster[0].ClientUrl]) { StaysLearner = true };
-        _cluster.Loses = message => !hasCaughtUp && message.To == added.Member?.Id;
-        _cluster.Wait(_joining.Start(added, settings));
-        _cluster.RunFor(s_long);
+        var settings = new JoinSettings([_cluster[0].ClientUrl]) { StaysLearner = staysLearner };
+        _joining.Join(added, settings);
         added.Stop();
         var ports = new RecordedPorts();
 
         _cluster.Wait(_joining.Start(added, settings with { Ports = ports }));
 
         Assert.Equal(waitsAsSpare, ports.WaitsAsSpare);
+    }
+
+    [Fact]
+    public void A_replica_joins_although_its_quota_is_below_the_size_of_the_database()
+    {
+        VirtualMember added = _cluster.AddMachine("d");
+        added.Adjust = options => options with { QuotaBackendBytes = 1 };
+
+        _joining.Join(added, new JoinSettings([_cluster[0].ClientUrl]) { StaysLearner = true });
+
+        Assert.Equal("acknowledged", _cluster.Get(added, "key"));
     }
 
     [Fact]

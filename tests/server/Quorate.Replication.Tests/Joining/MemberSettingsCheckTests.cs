@@ -174,7 +174,7 @@ public sealed class MemberSettingsCheckTests
         AddLearner("http://absent:2380");
         _cluster[2].Wipe();
 
-        AssertWaits(_cluster[2], "reached its learner limit");
+        AssertWaits(_cluster[2], "the learners use up this member's --max-learners=1");
     }
 
     [Fact]

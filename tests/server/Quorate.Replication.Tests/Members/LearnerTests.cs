@@ -109,6 +109,21 @@ public sealed class LearnerTests
         Assert.Contains("--max-learners", Assert.Throws<EtcdException>(() => _cluster.Wait(addition)).Advice);
     }
 
+    [Theory]
+    [InlineData(true, 5)]
+    [InlineData(false, 4)]
+    public void Members_with_different_learner_limits_keep_the_same_member_list(bool isProposerHigher, int members)
+    {
+        VirtualMember learner = Start(adjust: options => options with { MaxLearners = 3 });
+        Member proposer = (isProposerHigher ? learner : _cluster.Leader).Running;
+
+        Task addition = proposer.AddMemberAsync(["http://10.0.0.9:2380"], isLearner: true, CancellationToken.None);
+        _cluster.RunFor(TimeSpan.FromSeconds(1));
+
+        Assert.Equal(isProposerHigher, addition.IsCompletedSuccessfully);
+        Assert.All(_cluster.Machines, machine => Assert.Equal(members, machine.Running.Cluster.Members.Count));
+    }
+
     [Fact]
     public void A_learner_whose_disk_fills_at_once_raises_no_alarm()
     {
