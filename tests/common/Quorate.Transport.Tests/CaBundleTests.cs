@@ -17,6 +17,7 @@ public sealed class CaBundleTests
     [InlineData("a request", 1, false)]
     [InlineData("trusted, with settings", 1, true)]
     [InlineData("without one character", 1, true)]
+    [InlineData("without one line", 1, true)]
     [InlineData("without its first line", 1, true)]
     [InlineData("without its last line", 1, true)]
     public void An_appended_CA_is_read_or_reported(string form, int count, bool hasDamage)
@@ -32,6 +33,7 @@ public sealed class CaBundleTests
             "trusted, with settings" => PemEncoding.WriteUtf8("TRUSTED CERTIFICATE"u8, [.. second.RawData, 0x30, 0]),
             "a request" => PemEncoding.WriteUtf8("CERTIFICATE REQUEST"u8, second.RawData),
             "without one character" => Encoding.ASCII.GetBytes(text.Remove(90, 1)),
+            "without one line" => Encoding.ASCII.GetBytes(text.Remove(text.IndexOf('\n') + 66, 65)),
             "without its first line" => Encoding.ASCII.GetBytes(text[text.IndexOf('\n')..]),
             "without its last line" => Encoding.ASCII.GetBytes(text[..text.IndexOf("-----END", StringComparison.Ordinal)]),
             _ => Encoding.ASCII.GetBytes(text),

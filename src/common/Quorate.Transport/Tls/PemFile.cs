@@ -83,7 +83,9 @@ internal static class PemFile
         for (ReadOnlySpan<char> rest = text; PemEncoding.TryFind(rest, out PemFields found); rest = rest[found.Location.End..])
         {
             byte[] data = Convert.FromBase64String(rest[found.Base64Data].ToString());
-            if (rest[found.Label] is CertificateLabel || (rest[found.Label] is $"TRUSTED {CertificateLabel}" && IsOneValue(data)))
+            if (AsnDecoder.TryReadEncodedValue(data, AsnEncodingRules.BER, out _, out _, out _, out int length)
+                && (rest[found.Label] is CertificateLabel
+                    || (rest[found.Label] is $"TRUSTED {CertificateLabel}" && length == data.Length)))
             {
                 plain.AppendLine(PemEncoding.WriteString(CertificateLabel, data));
             }
@@ -93,10 +95,6 @@ internal static class PemFile
 
         // Each certificate has its label twice, and a damaged one at least once.
         return (all, text.AsSpan().Count($"{CertificateLabel}---") > 2 * all.Count);
-
-        static bool IsOneValue(byte[] data) =>
-            AsnDecoder.TryReadEncodedValue(data, AsnEncodingRules.BER, out _, out _, out _, out int length)
-            && length == data.Length;
     }
 
     /// <summary>
