@@ -1,5 +1,6 @@
 using Quorate.Fairness;
 using Quorate.Replication.Context;
+using Quorate.Replication.Membership;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
@@ -123,11 +124,17 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
             return null;
         }
 
-        // A majority of the voters has just responded, so the old data is not needed, and the disk may not hold both copies.
-        SpareLearnerData.In(options).DeleteAside();
+        var data = SpareLearnerData.In(options);
+        if (data.HasAsideOf(start.Enrolled!.Lineage))
+        {
+            // A majority of the voters has just responded, so the old data is not needed, and the disk may not hold both copies.
+            data.DeleteAside();
+            log.Info("deleted the data that this host had set aside, because it takes a new copy", ("path", data.AsidePath));
+        }
+
         if (_candidacy is not null)
         {
-            SpareLearnerData.In(options).Begin(own.Id);
+            data.Begin(own.Id);
         }
 
         log.Info("joining the cluster as a learner", cluster, ("local-member-id", own.HexId),
@@ -185,7 +192,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     private void CheckFitness(RemoteCluster[] voters, bool isAdded)
     {
         long quota = settings.StaysLearner ? long.MaxValue : Quota.Of(options.QuotaBackendBytes);
-        var capacity = HostCapacityCheck.Of(quota, FindFreeSpace(),
+        var capacity = HostCapacityCheck.Of(quota, FindFreeSpace(voters[0].Lineage),
             new HeapPlan(options.HeapLimit, options.MemoryBytes).DataLimit, voters.Select(voter => voter.Report));
         _candidacy?.Capacity = capacity;
         if (capacity.Obstacle.Length > 0)
@@ -202,13 +209,14 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         }
     }
 
-    /// <summary>Returns the bytes that are free once the data that was set aside has been deleted.</summary>
-    private long FindFreeSpace()
+    /// <summary>Returns the bytes that are free once any data of this cluster that was set aside has been deleted.</summary>
+    private long FindFreeSpace(Lineage? cluster)
     {
         try
         {
             long free = options.Files.FreeSpace(options.DataDirectory);
-            return Math.Max(free, free + SpareLearnerData.In(options).MeasureAside());
+            var data = SpareLearnerData.In(options);
+            return data.HasAsideOf(cluster) ? Math.Max(free, free + data.MeasureAside()) : free;
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {

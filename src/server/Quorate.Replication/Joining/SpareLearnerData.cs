@@ -62,6 +62,13 @@ internal sealed class SpareLearnerData(IFileSystem files, string dataDirectory, 
         FinishDiscarding();
     }
 
+    /// <summary>
+    /// Whether data was set aside, and a cluster of this lineage continues it. Other data may be the last copy.
+    /// </summary>
+    public bool HasAsideOf(Lineage? cluster) => files.DirectoryExists(AsidePath)
+        && new MemberMarkerFiles(files, AsidePath).Lineage.Read() is var own
+        && (own is null ? cluster is null : cluster is not null && !Lineage.Differ(own, cluster));
+
     /// <summary>Deletes the data that was set aside, if there is any.</summary>
     public void DeleteAside()
     {

@@ -46,9 +46,10 @@ internal sealed class OtherClusterWait(MemberOptions options, IPeerTransport tra
             (string url, Obstacle first) = _obstacles.First();
             log.Warn("waiting to bootstrap, because a member of --initial-cluster has the data of another cluster",
                 ("remote-peer-url", url), ("remote-cluster-id", first.Cluster.ClusterId.ToString("x")),
-                ("remedy", $"to join that cluster, run `{StartErrors.Add(options)}` unless this member was added already, and "
-                    + "start it with the settings that this prints, which include --initial-cluster-state=existing. To bootstrap "
-                    + "a new, empty cluster instead, stop that member or empty it; this one then starts by itself"));
+                ("remedy", "that cluster is unharmed if you stop this member. To join it, add one member at a time: run "
+                    + $"`{StartErrors.Add(options)} --learner`, start this member with the settings that this prints, and "
+                    + "promote it. To bootstrap a new, empty cluster instead, stop that member or delete its data directory; "
+                    + "this one then starts by itself"));
         }
 
         return _obstacles.Count > 0;

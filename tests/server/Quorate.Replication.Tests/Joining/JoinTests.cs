@@ -1,9 +1,11 @@
 using Quorate.Raft;
 using Quorate.Replication.Joining;
+using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
 using Quorate.Replication.Tests.Members;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
+using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Tests.Joining;
 
@@ -71,6 +73,23 @@ public sealed class JoinTests
         _cluster.Wait(_joining.Start(added, settings with { Ports = ports }));
 
         Assert.Equal(waitsAsSpare, ports.WaitsAsSpare);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_joining_host_deletes_the_data_that_it_has_set_aside_only_if_its_cluster_continues_that(bool isSameCluster)
+    {
+        VirtualMember added = _cluster.AddMachine("d");
+        IFileSystem files = added.Disk.Mount();
+        files.CreateDurableDirectory("/data/former-member/member");
+        _cluster.Until(() => _cluster.RunningMachines.All(each => each.Running.Lineage is { IsComplete: true }));
+        Lineage lineage = _cluster[0].Running.Lineage!;
+        new MemberMarkerFiles(files, "/data/former-member").Lineage.Write(isSameCluster ? lineage : lineage with { Run = 1 });
+
+        _joining.Join(added);
+
+        Assert.Equal(!isSameCluster, added.Disk.Mount().DirectoryExists("/data/former-member"));
     }
 
     [Fact]

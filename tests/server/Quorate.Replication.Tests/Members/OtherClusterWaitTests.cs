@@ -23,7 +23,7 @@ public sealed class OtherClusterWaitTests
 
         Assert.DoesNotContain(starts, start => start.IsCompleted);
         Assert.Contains(_cluster[1].Lines, line => line.Contains("etcdctl member add b", StringComparison.Ordinal)
-            && line.Contains("stop that member or empty it", StringComparison.Ordinal));
+            && line.Contains("stop that member or delete its data directory", StringComparison.Ordinal));
 
         _cluster[0].Stop();
         _cluster.Wait(Task.WhenAll(starts));
