@@ -46,7 +46,7 @@ internal static class SelfSignedCertificate
         using X509Certificate2 certificate = Make(key, hosts, begin, end);
         log.Warn("automatically generate certificates", ("certificate-validity-bound-not-after", end));
 
-        // The certificate goes first and comes last, so that a crash cannot leave one beside another key, or none.
+        // Delete the old certificate first, and write the new one last, so that a crash leaves none without its own key.
         File.Delete(certFile);
         Write(keyFile, key.ExportECPrivateKeyPem(), UnixFileMode.UserRead | UnixFileMode.UserWrite);
         log.Info("created key file", ("path", keyFile));
