@@ -19,8 +19,8 @@ public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember>
     /// <summary>The reporting member's report on its own health and connections; null if it sends none, like Go etcd.</summary>
     internal Protocol.Verdicts.ContactListResponse? Report { get; init; }
 
-    /// <summary>Whether the reporting member runs Go etcd.</summary>
-    internal bool RunsGo { get; init; }
+    /// <summary>Whether the reporting member runs Go etcd, which reports only the cluster's id and members.</summary>
+    internal bool RunsGo => AppliedIndex is null;
 
     /// <summary>Whether the reporting member serves no clients, because its keys differ from those of a majority.</summary>
     internal bool HasDiverged { get; init; }

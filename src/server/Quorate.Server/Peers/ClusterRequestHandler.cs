@@ -6,6 +6,7 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Mvcc;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Requests;
+using Quorate.Replication.Running;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using static Quorate.Server.Peers.PeerHttpHelpers;
@@ -22,39 +23,24 @@ internal sealed class ClusterRequestHandler(IMember member, IPeerHandler handler
     public async Task GetMembersAsync(HttpContext context)
     {
         senders.SetClusterId(context);
-        if (SenderOf(context) is var asker and not 0)
+        MemberIdStatus? standing = null;
+        if (SenderOf(context) is var asker and not 0 && (standing = await FindStatusAsync(asker, context.RequestAborted)) is null)
         {
-            if (await FindStatusAsync(asker, context.RequestAborted) is not { } standing)
-            {
-                await ErrorAsync(context, 503, "this member is stopping, or installing a snapshot");
-                return;
-            }
-
-            context.Response.Headers[PeerHeaders.Standing] = standing.ToString();
+            await ErrorAsync(context, 503, "this member is stopping, or installing a snapshot");
+            return;
         }
 
-        // The report is sent even if the request names no sender, because a member that checks whether it may start does not send
-        // its ID yet.
-        context.Response.Headers[MemberStateHeader.Name] = MemberStateHeader.Format(member.Report);
-
-        if (member.Divergence.Reason is not null)
-        {
-            context.Response.Headers[PeerHeaders.Diverged] = "1";
-        }
-
-        if (member.Options.Disk?.Announced is { } spare)
-        {
-            context.Response.Headers[PeerHeaders.DiskLow] = spare.ToString(CultureInfo.InvariantCulture);
-        }
-
-        long quota = Replication.Quota.Of(member.Options.QuotaBackendBytes);
-        context.Response.Headers[PeerHeaders.Quota] = quota.ToString(CultureInfo.InvariantCulture);
-        context.Response.Headers[PeerHeaders.Settings] = member.Options.ClusterWideSettings.Text;
-        context.Response.Headers[PeerHeaders.Ancestors] = handler.Lineage?.AncestorsText;
-
-        // Read the index before the members, so that the list is at least as new as the index.
-        context.Response.Headers[PeerHeaders.AppliedIndex] = member.AppliedIndex.ToString(CultureInfo.InvariantCulture);
-        await WriteJsonAsync(context, MembersJson(member.Cluster));
+        RemoteCluster own = ClusterDescription.Of(member, handler.Lineage, standing);
+        IHeaderDictionary headers = context.Response.Headers;
+        headers[PeerHeaders.Standing] = own.StatusOfAsker?.ToString();
+        headers[MemberStateHeader.Name] = MemberStateHeader.Format(own.Report!);
+        headers[PeerHeaders.Diverged] = own.HasDiverged ? "1" : null;
+        headers[PeerHeaders.DiskLow] = own.SpareBytes?.ToString(CultureInfo.InvariantCulture);
+        headers[PeerHeaders.Quota] = own.Quota?.ToString(CultureInfo.InvariantCulture);
+        headers[PeerHeaders.Settings] = own.Settings.Text;
+        headers[PeerHeaders.Ancestors] = own.Lineage?.AncestorsText;
+        headers[PeerHeaders.AppliedIndex] = own.AppliedIndex?.ToString(CultureInfo.InvariantCulture);
+        await WriteJsonAsync(context, MembersJson(own.Members));
     }
 
     private async Task<MemberIdStatus?> FindStatusAsync(ulong asker, CancellationToken cancellation)
@@ -69,13 +55,13 @@ internal sealed class ClusterRequestHandler(IMember member, IPeerHandler handler
         }
     }
 
-    private static string MembersJson(ClusterView view)
+    private static string MembersJson(IEnumerable<ClusterMember> members)
     {
         var buffer = new ArrayBufferWriter<byte>();
         using (var writer = new Utf8JsonWriter(buffer, MemberJson.Options))
         {
             writer.WriteStartArray();
-            foreach (ClusterMember each in view.Sorted)
+            foreach (ClusterMember each in members)
             {
                 each.WriteTo(writer);
             }
@@ -101,7 +87,7 @@ internal sealed class ClusterRequestHandler(IMember member, IPeerHandler handler
             await member.CatchUpWithLoginAsync(token, context.RequestAborted);
             member.Auth.CheckAdmin(member.Auth.IsEnabled && token is not null ? member.Auth.Resolve(token) : null);
             await member.PromoteMemberAsync(learner, token, context.RequestAborted);
-            await WriteJsonAsync(context, MembersJson(member.Cluster));
+            await WriteJsonAsync(context, MembersJson(member.Cluster.Sorted));
         }
         catch (EtcdException error)
         {

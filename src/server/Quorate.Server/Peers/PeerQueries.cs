@@ -152,7 +152,6 @@ internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
             Report = MemberStateHeader.Parse(PeerHeaders.TextOf(response, MemberStateHeader.Name)),
             Lineage = PeerHeaders.LineageOf(response),
             Settings = new(PeerHeaders.TextOf(response, PeerHeaders.Settings)),
-            RunsGo = !response.Headers.Contains(PeerHeaders.AppliedIndex),
             HasDiverged = response.Headers.Contains(PeerHeaders.Diverged),
             SpareBytes = (long?)PeerHeaders.NumberOf(response, PeerHeaders.DiskLow, NumberStyles.None),
             Quota = PeerHeaders.NumberOf(response, PeerHeaders.Quota, NumberStyles.None),

@@ -54,7 +54,7 @@ public sealed class RefusedMemberTests
     public void A_member_returns_to_its_cluster_once_a_forgotten_force_flag_is_removed_even_if_the_quorum_needs_it(bool besideGo)
     {
         _joining.Bootstrap(_cluster.Machines);
-        _cluster.Machines[1..].ForEach(machine => machine.ImitatesGo = machine.HidesLineage = besideGo);
+        _cluster.Machines[1..].ForEach(machine => machine.ImitatesGo = besideGo);
         _cluster[0].Stop();
         _cluster.RunFor(TimeSpan.FromSeconds(5));
         _cluster[0].Adjust = options => options with { ForceNewCluster = true };
@@ -75,7 +75,7 @@ public sealed class RefusedMemberTests
     public void A_forgotten_force_flag_is_refused_although_an_election_of_the_Go_voters_fails_the_first_read(bool isOneCutOff)
     {
         _joining.Bootstrap(_cluster.Machines);
-        _cluster.Machines[1..].ForEach(machine => machine.ImitatesGo = machine.HidesLineage = true);
+        _cluster.Machines[1..].ForEach(machine => machine.ImitatesGo = true);
         _cluster[0].Stop();
         _cluster.RunFor(TimeSpan.FromSeconds(5));
         _joining.InterruptedReads.UnionWith(_cluster.Machines[1..]);
@@ -97,7 +97,7 @@ public sealed class RefusedMemberTests
     public void A_forgotten_force_flag_is_refused_by_a_serving_quorum_whose_peer_ports_it_cannot_reach(bool besideGo, int cutOff)
     {
         _joining.Bootstrap(_cluster.Machines);
-        _cluster.Machines[1..].ForEach(machine => machine.ImitatesGo = machine.HidesLineage = besideGo);
+        _cluster.Machines[1..].ForEach(machine => machine.ImitatesGo = besideGo);
         _cluster[0].Stop();
         _cluster.RunFor(TimeSpan.FromSeconds(5));
         _cluster.Put(_cluster[1], "k", "acknowledged");
@@ -251,7 +251,7 @@ public sealed class RefusedMemberTests
     public void A_recovery_that_has_never_run_does_not_start_beside_Go_voters_with_a_quorum()
     {
         _joining.Bootstrap(_cluster.Machines);
-        _cluster.Machines[1..].ForEach(machine => machine.ImitatesGo = machine.HidesLineage = true);
+        _cluster.Machines[1..].ForEach(machine => machine.ImitatesGo = true);
         _cluster[0].Stop();
         _cluster.RunFor(TimeSpan.FromSeconds(5));
         using (var recovery = new MemberFactory(_cluster[0].Options(joins: false) with { ForceNewCluster = true }, _cluster[0]))
@@ -296,7 +296,7 @@ public sealed class RefusedMemberTests
     public void A_recovery_starts_beside_a_survivor_that_lists_its_members_without_a_quorum(bool isPeerPortBlocked)
     {
         _joining.Bootstrap(_cluster.Machines);
-        _cluster[1].ImitatesGo = _cluster[1].HidesLineage = _joining.ListsWithoutQuorum = true;
+        _cluster[1].ImitatesGo = _joining.ListsWithoutQuorum = true;
         _cluster[1].IgnoresQuestions = isPeerPortBlocked;
         _cluster[0].Crash();
         _cluster[2].Crash();
@@ -311,7 +311,7 @@ public sealed class RefusedMemberTests
     private void RecoverBesideGo()
     {
         _joining.Bootstrap(_cluster.Machines);
-        _cluster.Machines[1..].ForEach(machine => machine.ImitatesGo = machine.HidesLineage = true);
+        _cluster.Machines[1..].ForEach(machine => machine.ImitatesGo = true);
         _cluster.Machines.ForEach(machine => machine.Crash());
         _cluster[0].Adjust = options => options with { ForceNewCluster = true };
         _joining.Join(_cluster[0]);

@@ -2,6 +2,7 @@ using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
 using Quorate.Replication.Health;
 using Quorate.Replication.Requests;
+using Quorate.Replication.Running;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
@@ -66,6 +67,8 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     /// <summary>How many bytes of a database this member claims to have copied to any peer ahead of a snapshot.</summary>
     public long CopiedBytes { get; set; }
 
+    public IEnumerable<string> Transfers => [];
+
     public List<string> Lines { get; } = [];
 
     public List<Message> Sent { get; } = [];
@@ -84,8 +87,6 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     /// Whether this member pretends to be Go etcd. Such a member does not compare its data with that of its peers.
     /// </summary>
     public bool ImitatesGo { get; set; }
-
-    public bool HidesLineage { get; set; }
 
     /// <summary>Whether the member ignores requests for its member list, although it is connected.</summary>
     public bool IgnoresQuestions { get; set; }
@@ -177,6 +178,8 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
         }
     }
 
+    public bool PrepareSnapshot(ulong member) => true;
+
     public void SendSnapshot(Message message, BoltReadTransaction database)
     {
         var content = new List<byte>();
@@ -217,29 +220,31 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
     {
         TimeSpan delay = LinkDelay + (cluster.Machines.Find(each => peerUrls.Contains(each.PeerUrl))?.LinkDelay ?? default);
         await cluster.Time.PauseAsync(delay, cancellation).ConfigureAwait(false);
-        return DescribeCluster(peerUrls, timeout);
+        return cluster.Machines.Find(machine => machine.Member is not null && machine.IsConnected
+            && !machine.IgnoresQuestions && machine.QueryTime <= timeout
+            && peerUrls.Any(url => url == machine.PeerUrl || url == machine.FurtherPeerUrl))?.DescribeCluster(Member?.Id);
     }
 
-    private RemoteCluster? DescribeCluster(IReadOnlyList<string> peerUrls, TimeSpan timeout) =>
-        cluster.Machines.FirstOrDefault(machine => machine.Member is not null && machine.IsConnected
-            && !machine.IgnoresQuestions && machine.QueryTime <= timeout
-            && peerUrls.Any(url => url == machine.PeerUrl || url == machine.FurtherPeerUrl))
-            is { } found
-            ? new RemoteCluster(found.Running.ClusterId,
-                [.. found.Running.Cluster.Sorted.Select(found.ReportedMember ?? (member => member))],
-                found.Running.AppliedIndex)
-            {
-                Report = found.ImitatesGo ? null : found.AdjustReport(((IMember)found.Running).Report),
-                Lineage = found.HidesLineage ? null : found.Running.Lineage,
-                SpareBytes = found.Running.Options.Disk?.Announced,
-                Settings = found.Running.Options.ClusterWideSettings,
-                RunsGo = found.ImitatesGo,
-                HasDiverged = found.Running.Divergence.Reason is not null,
-                StatusOfAsker = Member is null || found.ImitatesGo
-                    ? null
-                    : found.Running.FindStanding(found.Running.Loop.Node.LogEntries, Member.Id),
-            }
-            : null;
+    private RemoteCluster DescribeCluster(ulong? asker)
+    {
+        RemoteCluster own = ClusterDescription.Of(Running, Running.Lineage,
+            asker is { } id ? Running.FindStanding(Running.Loop.Node.LogEntries, id) : null);
+        ClusterMember[] members = [.. own.Members.Select(ReportedMember ?? (member => member))];
+        return ImitatesGo ? new(own.ClusterId, members) : own with { Members = members, Report = AdjustReport(own.Report!) };
+    }
+
+    TimeSpan? IPeerTransport.SinceLastContact(ulong id) => ActiveSince(id) is null ? null : TimeSpan.Zero;
+
+    string? IPeerTransport.LastFailureOf(IReadOnlyList<string> peerUrls) => null;
+
+    bool IPeerTransport.WasTlsRefused(IReadOnlyList<string> peerUrls) => false;
+
+    Task IPeerTransport.AnnounceRemovalAsync(ClusterMember member, bool isWithdrawn) =>
+        IsConnected && cluster.Find(member.Id) is { IsConnected: true, ImitatesGo: false, Member: IPeerHandler peer }
+            ? peer.ReceiveRemovalNoticeAsync(isWithdrawn) : Task.CompletedTask;
+
+    async Task<long?> IPeerTransport.GetRevisionAsync(ClusterMember member, ulong clusterId, CancellationToken cancellation) =>
+        (await GetHashAsync(member, 0, cancellation).ConfigureAwait(false))?.Revision;
 
     async Task<bool> IPeerTransport.CanReadAsync(ClusterMember member, CancellationToken cancellation)
     {

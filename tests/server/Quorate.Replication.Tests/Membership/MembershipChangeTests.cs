@@ -1,6 +1,7 @@
 using Quorate.Protocol;
 using Quorate.Replication.Tests.Members;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 
 namespace Quorate.Replication.Tests.Membership;
@@ -28,6 +29,29 @@ public sealed class MembershipChangeTests
         cluster.Put(joiner, "joined", "yes");
         Assert.Equal("yes", cluster.Get(cluster[0], "joined"));
     }
+
+    [Fact]
+    public void A_member_that_is_removed_through_another_dismisses_its_clients_while_it_is_still_listed()
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        List<int> listed = [];
+        cluster[2].Stop();
+        cluster[2].Adjust = options => options with
+        {
+            ClientPorts = new Ports(() => listed.Add(cluster.Leader.Running.Cluster.Members.Count)),
+        };
+        cluster[2].Start();
+        cluster.RunFor(s_untilHealthy);
+
+        cluster.Wait(cluster[0].Running.RemoveMemberAsync(cluster[2].Running.Id, CancellationToken.None));
+
+        Assert.Equal(3, listed.FirstOrDefault());
+    }
+
+    /// <summary>The defaults exist for released programs. One that the fake inherited would hide a feature from tests.</summary>
+    [Fact]
+    public void The_virtual_transport_inherits_no_default() => Assert.DoesNotContain(
+        typeof(VirtualMember).GetInterfaceMap(typeof(IPeerTransport)).TargetMethods, each => each.DeclaringType!.IsInterface);
 
     [Fact]
     public void A_member_joins_a_single_member_cluster()
@@ -395,5 +419,18 @@ public sealed class MembershipChangeTests
     {
         EtcdException error = Assert.Throws<EtcdException>(action);
         Assert.Equal((expected.Code, expected.Message), (error.Code, error.Message));
+    }
+
+    private sealed class Ports(Action dismissed) : IClientPorts
+    {
+        public Task DismissAsync()
+        {
+            dismissed();
+            return Task.CompletedTask;
+        }
+
+        public void Recall()
+        {
+        }
     }
 }

@@ -89,6 +89,9 @@ public sealed partial class Machine
     /// <summary>Whether its member is a learner that imitates Go etcd, and so refuses the calls of the client library.</summary>
     public bool RefusesAsLearner => LeadsLikeGo(Number) && _member is { IsLearner: true };
 
+    /// <summary>Whether its member tells peers no more about itself than Go etcd does.</summary>
+    public bool AnswersLikeGo => _cluster.Settings.ComparesKeys && Number % 2 == 0;
+
     /// <summary>Whether peers take a machine for Go etcd when it leads.</summary>
     public static bool LeadsLikeGo(int number) => number % 4 == 2;
 

@@ -4,6 +4,7 @@ using Quorate.Protocol;
 using Quorate.Protocol.Leases;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Requests;
+using Quorate.Replication.Running;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Cluster;
@@ -19,6 +20,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan s_readLimit = TimeSpan.FromSeconds(10);
+    private static readonly TimeSpan s_noticeLimit = TimeSpan.FromSeconds(1.5);
 
     private readonly SimulatedNetwork _network = cluster.Network;
     private readonly Dictionary<ulong, int> _peers = [];
@@ -28,6 +30,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     private int _hashRequests;
 
     public bool IsStopped { get; private set; }
+
+    public IEnumerable<string> Transfers => [];
 
     public void Start(IPeerHandler handler)
     {
@@ -109,6 +113,11 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             }
         }
     }
+
+    /// <summary>The simulated databases are too small to be copied in advance.</summary>
+    public bool PrepareSnapshot(ulong member) => true;
+
+    long IPeerTransport.CopiedBytes(ulong member) => 0;
 
     public void SendSnapshot(Message message, BoltReadTransaction database)
     {
@@ -204,6 +213,25 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     }
 
     IReadOnlyList<string>? IPeerTransport.UrlsOf(ulong id) => _peers.TryGetValue(id, out int to) ? [Machine.UrlOf(to)] : null;
+
+    string? IPeerTransport.LastFailureOf(IReadOnlyList<string> peerUrls) => FailureOf(peerUrls);
+
+    Task<string?> IPeerTransport.ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
+        Task.FromResult(FailureOf(peerUrls));
+
+    bool IPeerTransport.WasTlsRefused(IReadOnlyList<string> peerUrls) => false;
+
+    /// <summary>The notice delays the removal, so other changes and faults can come between its check and its proposal.</summary>
+    async Task IPeerTransport.AnnounceRemovalAsync(ClusterMember member, bool isWithdrawn)
+    {
+        IPeerHandler? peer = Reach(member.Id) is { IsPaused: false } reached ? reached._handler : null;
+        await (peer?.ReceiveRemovalNoticeAsync(isWithdrawn) ?? Task.CompletedTask);
+        await machine.Clock.PauseAsync(peer is null ? s_noticeLimit : s_noticeLimit / 30, CancellationToken.None);
+    }
+
+    Task<long?> IPeerTransport.GetRevisionAsync(ClusterMember member, ulong clusterId, CancellationToken cancellation) =>
+        Task.FromResult(_network.Reach(machine.Number, NumberOf(member.PeerUrls[0])) is { IsPaused: false, Member: { } other }
+            && other.ClusterId == clusterId ? other.Keyspace.Revision : (long?)null);
 
     async Task<bool> IPeerTransport.CanReadAsync(ClusterMember member, CancellationToken cancellation)
     {
@@ -357,22 +385,19 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             return null;
         }
 
+        if (machine.AnswersLikeGo)
+        {
+            return new RemoteCluster(own.ClusterId, own.Cluster.Sorted);
+        }
+
         MemberIdStatus? standing = asker is { } id ? own.FindStanding(own.Loop.Node.LogEntries, id) : null;
-        return asker is not null && standing is null
-            ? null
-            : new RemoteCluster(own.ClusterId, own.Cluster.Sorted, own.AppliedIndex)
-            {
-                Lineage = Lineage,
-                Report = own switch
-                {
-                    _ when own.Options.CanBeSpare || machine.MayBeMisplaced || machine.Heap is not null => ((IMember)own).Report,
-                    { IsReady: true, LeaderId: not 0 } => null,
-                    _ => new() { IsStarting = !own.IsReady, KnowsLeader = own.LeaderId != 0 },
-                },
-                StatusOfAsker = standing,
-                RunsGo = machine.Number % 2 == 0,
-            };
+        return asker is not null && standing is null ? null : ClusterDescription.Of(own, Lineage, standing);
     }
+
+    /// <summary>A process responds at its peer URL even before it has a member.</summary>
+    private string? FailureOf(IReadOnlyList<string> peerUrls) => peerUrls.Select(NumberOf).Any(to =>
+        cluster.Machines.ElementAtOrDefault(to) is { IsUp: true, IsPaused: false }
+        && !_network.IsCut(machine.Number, to) && !_network.IsCut(to, machine.Number)) ? null : "no response";
 
     private void NoticeCaller(ulong id, string url)
     {
