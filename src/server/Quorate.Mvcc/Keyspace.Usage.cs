@@ -31,6 +31,9 @@ public sealed partial class Keyspace
     /// <inheritdoc cref="KeyIndex.IsConsistent"/>
     internal bool IsIndexConsistent() => Index.IsConsistent(_state.Revision);
 
+    /// <summary>Whether all these keys exist. Only the applier may ask, between changes.</summary>
+    internal bool AreLive(IEnumerable<byte[]> keys) => keys.All(key => Index.Find(key) is { IsLive: true });
+
     /// <summary>An upper bound of the bytes that a deletion adds to the database; 0 for null.</summary>
     internal long TombstoneSize(DeleteRangeRequest? deletion)
     {

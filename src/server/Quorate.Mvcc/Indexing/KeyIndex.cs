@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Mvcc.Indexing;
 
@@ -124,6 +125,7 @@ internal sealed class KeyIndex
     /// <summary>Adds the next revision of a key.</summary>
     public void Add(KeyHistory history, Revision revision, long created, long version)
     {
+        Require(history.Count == 0 || history.Newest.CompareTo(revision) < 0, "a key's revisions would not rise");
         if (history.IsLive == revision.IsTombstone)
         {
             // A live key is deleted, or a key that is not live is put. That changes KeyHistory.Surplus, the history's part in the
@@ -160,6 +162,7 @@ internal sealed class KeyIndex
             return;
         }
 
+        Require(key.Newest.CompareTo(tombstone) < 0, "a key's revisions would not rise");
         run.SetTombstone(index, tombstone);
         if (_uncounted is not [.., int last] || _packed[last] != run)
         {

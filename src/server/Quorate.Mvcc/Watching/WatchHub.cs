@@ -3,6 +3,7 @@ using System.Threading.Channels;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Mvcc.Indexing;
+using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Mvcc.Watching;
 
@@ -325,13 +326,20 @@ public sealed class WatchHub
                 return false;
             }
 
-            Volatile.Write(ref _dispatched, revision);
+            Advance(revision, count: 1);
             return true;
         }
         finally
         {
             _lock.Exit();
         }
+    }
+
+    /// <summary>Marks a number of revisions as dispatched, which end with the given one.</summary>
+    private void Advance(long through, int count)
+    {
+        Require(through == _dispatched + count, $"watchers would get revision {through - count + 1} after {_dispatched}");
+        Volatile.Write(ref _dispatched, through);
     }
 
     /// <summary>Returns the first group of each watched key or prefix that matches a key, in a list that is reused.</summary>
@@ -380,7 +388,7 @@ public sealed class WatchHub
             }
             else
             {
-                Volatile.Write(ref _dispatched, next.Revision);
+                Advance(next.Revision, count: 1);
                 Distribute(next.Revision, next.Changes, idle);
             }
 
@@ -401,7 +409,7 @@ public sealed class WatchHub
             queued.Add(next);
         }
 
-        Volatile.Write(ref _dispatched, queued[^1].Revision);
+        Advance(queued[^1].Revision, queued.Count);
         HashSet<WatchGroup> busy =
         [
             .. queued.SelectMany(item => item.Changes.SelectMany(change => RoutesOf(change.Key)).Distinct())

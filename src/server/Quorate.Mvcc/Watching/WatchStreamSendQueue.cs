@@ -141,6 +141,7 @@ internal sealed class WatchStreamSendQueue
             Empty();
         }
 
+        next.Watcher?.NoteSent(next.Output.Events);
         return next.Output;
     }
 

@@ -1,9 +1,13 @@
+using static Quorate.Raft.Verification.Invariant;
+
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>A single watch on a stream. The lock of its feed guards all its state.</summary>
 /// <param name="number">A number that is unique within the feed.</param>
 internal sealed class Watcher(WatchStream stream, long id, KeyRange range, long number)
 {
+    private long _sent;
+
     public WatchStream Stream => stream;
 
     public long Id => id;
@@ -69,6 +73,13 @@ internal sealed class Watcher(WatchStream stream, long id, KeyRange range, long 
     /// otherwise resume at an earlier revision than it asked for.
     /// </summary>
     public bool IsAt(long revision) => State == WatcherState.Synced && Next <= revision + 1;
+
+    /// <summary>Asserts that the events which leave for the client follow all earlier ones, wherever they were read.</summary>
+    public void NoteSent(IReadOnlyList<WatchEvent> events)
+    {
+        Require(events[0].Revision > _sent, $"a watcher would get revision {events[0].Revision} after {_sent}");
+        _sent = events[^1].Revision;
+    }
 
     public bool Wants(ReadOnlySpan<byte> key, bool isDelete) =>
         !(isDelete ? SkipsDeletes : SkipsPuts) && (IsExact || range.Contains(key));

@@ -99,6 +99,8 @@ internal sealed class ReplicatedState
         {
             Require(Keyspace.IsIndexConsistent(), $"the totals of the key index are wrong at entry {index}");
             Require(Leases.IsConsistent(), $"the keys or bounds of a lease are wrong at entry {index}");
+            Require(Keyspace.AreLive(Leases.LeasedKeys().Select(each => each.Key)),
+                $"a lease has a key that the index lacks at entry {index}");
         }
     }
 

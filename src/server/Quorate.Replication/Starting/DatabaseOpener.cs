@@ -77,7 +77,8 @@ internal sealed class DatabaseOpener(MemberOptions options, MemberLogger log)
     public static BoltOptions BoltOptionsOf(MemberOptions options) => new()
     {
         InitialMapSize = options.InitialMapSize,
-        UnsafeNoSync = options.UnsafeNoSync
+        UnsafeNoSync = options.UnsafeNoSync,
+        ChecksAllInvariants = options.ChecksAllInvariants,
     };
 
     /// <summary>

@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using Quorate.Storage.Files;
+using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Storage.Bolt;
 
@@ -30,6 +31,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     private readonly SortedDictionary<ulong, (int Count, ulong HighWater)> _readers = [];
     private readonly FreePages _free = new();
     private readonly PageChecksums _checksums = new();
+    private readonly PageReuseCheck? _reuse;
 
     /// <summary>Outgrown mappings of the file, oldest first, each with the first transaction that does not use it.</summary>
     private readonly Queue<(IFileMapping Mapping, ulong Until)> _oldMappings = [];
@@ -50,6 +52,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
         _files = files;
         _file = file;
         _options = options;
+        _reuse = options.ChecksAllInvariants ? new() : null;
         _meta = BoltFileSetup.ReadMeta(file);
         Pending = new PendingFreePages(_meta.Transaction, OpenStates);
         PageSize = _meta.PageSize;
@@ -342,6 +345,8 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// <summary>Frees the pages that a commit has replaced. They are reused once no older reader needs them.</summary>
     internal void Free(ulong transaction, List<ulong> pages)
     {
+        Require(transaction == _meta.Transaction, "pages would be freed while new readers can still reach them");
+        _reuse?.Free(transaction, pages);
         _search?.Exclude(pages);
         Pending.Add(transaction, pages);
     }
@@ -382,6 +387,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// <summary>Writes consecutive pages for the next commit, and extends the file if they lie beyond its end.</summary>
     internal void WritePages(ulong first, ReadOnlySpan<byte> pages)
     {
+        _reuse?.Write(_meta.Transaction + 1, first, pages.Length / PageSize, OpenStates());
         long offset = (long)first * PageSize;
         if (offset + pages.Length > _fileLength)
         {
@@ -408,6 +414,7 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     /// </summary>
     internal void Commit(BoltMeta next, PageChanges changes)
     {
+        Require(next.Transaction == _meta.Transaction + 1, "the meta pages would not alternate");
         long needed = (long)next.HighWater * PageSize;
         Sync();
 

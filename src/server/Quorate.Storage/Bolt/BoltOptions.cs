@@ -45,6 +45,9 @@ public sealed partial record BoltOptions
     /// </summary>
     public Action? WaitForLock { get; init; }
 
+    /// <summary>Whether <see cref="PageReuseCheck"/> runs.</summary>
+    internal bool ChecksAllInvariants { get; init; }
+
     /// <summary>Returns the bytes of address space that the process may still take.</summary>
     internal Func<long> AddressSpaceLeft { get; init; } = Files.Posix.AddressSpaceLeft;
 }

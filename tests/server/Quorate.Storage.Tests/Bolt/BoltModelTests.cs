@@ -21,7 +21,8 @@ public sealed class BoltModelTests
     {
         using var directory = new TemporaryDirectory();
         var random = new Random(seed);
-        var options = new BoltOptions { InitialMapSize = 1 << 20, GrowthStep = 1 << 16, UnsafeNoSync = true };
+        var options =
+            new BoltOptions { InitialMapSize = 1 << 20, GrowthStep = 1 << 16, UnsafeNoSync = true, ChecksAllInvariants = true };
         int searches = 0;
         var model = new SortedDictionary<string, string>(StringComparer.Ordinal);
         BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"], options);

@@ -11,7 +11,8 @@ namespace Quorate.Storage.Tests.Bolt;
 /// </summary>
 public sealed class BoltShrinkerTests
 {
-    private static readonly BoltOptions s_options = new() { InitialMapSize = 1 << 28, GrowthStep = 1 << 16, UnsafeNoSync = true };
+    private static readonly BoltOptions s_options =
+        new() { InitialMapSize = 1 << 28, GrowthStep = 1 << 16, UnsafeNoSync = true, ChecksAllInvariants = true };
 
     [Fact]
     [NotOnWindows]

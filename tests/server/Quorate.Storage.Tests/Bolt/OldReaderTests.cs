@@ -9,7 +9,7 @@ public sealed class OldReaderTests : IDisposable
     private const int Keys = 40;
 
     private readonly BoltDatabase _database = BoltDatabase.Open(new SimulatedDisk(1).Mount(), "/db",
-        new BoltOptions { InitialMapSize = 1 << 25, GrowthStep = 1 << 16 });
+        new BoltOptions { InitialMapSize = 1 << 25, GrowthStep = 1 << 16, ChecksAllInvariants = true });
 
     public void Dispose() => _database.Dispose();
 
