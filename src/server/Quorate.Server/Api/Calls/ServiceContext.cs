@@ -414,12 +414,33 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
         {
             RequestSpans.Mark("Send raft proposal");
             call?.NoteProposal(request);
-            return Limits.ProposeAsync(request, call, cancellation);
+            return Limits.Of(request) is { } limits
+                ? ProposeWithinAsync(request, limits, call, call?.CancellationToken ?? cancellation)
+                : member.ProposeAsync(request, call, cancellation);
         }
         catch (EtcdException refusal)
         {
             return ValueTask.FromException<object>(refusal);
         }
+    }
+
+    private async ValueTask<object> ProposeWithinAsync(InternalRaftRequest request, List<ActiveLimit> limits, ClientCall? call,
+        CancellationToken cancellation)
+    {
+        LimitReservation[] claims = await Limits.ReserveAsync(request, limits, cancellation).ConfigureAwait(false);
+        object response;
+        try
+        {
+            response = await member.ProposeAsync(request, call, cancellation).ConfigureAwait(false);
+        }
+        catch (Exception error)
+        {
+            Limits.Settle(claims, error);
+            throw;
+        }
+
+        Limits.Settle(claims, error: null);
+        return response;
     }
 
     private void CountFailedRead(EtcdException error) =>

@@ -13,7 +13,7 @@ namespace Quorate.Server.Api.Services;
 /// <summary>
 /// The KV service: keys and values (spec 02 §3 to §6). gRPC and the JSON gateway both pass ranges, puts, deletions and
 /// transactions to <c>Begin</c>. Both then encode the key-value pairs of the resulting <see cref="LazyResponse"/> straight from
-/// the database's pages.
+/// the database's pages. These four methods hide the generated ones, which would need a task and a whole message for each call.
 /// </summary>
 internal sealed class KvService(ServiceContext services) : KV.KVBase
 {
@@ -37,7 +37,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
             throw new RpcException(new Status(StatusCode.Unimplemented, "RangeStream does not support revision filters"));
         }
 
-        using var response = (LazyResponse)await await BeginRange(request, context);
+        using var response = (LazyResponse)await await Range(request, context);
 
         // The JSON gateway does not serve RangeStream, so the call is always a GrpcCall, and the messages can go straight to its
         // stream.
@@ -51,10 +51,10 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     /// </summary>
     public PendingKvRequest Begin(object request, ServerCallContext context) => request switch
     {
-        RangeRequest range => BeginRange(range, context),
-        PutRequest put => BeginPut(put, context),
-        TxnRequest txn => BeginTxn(txn, context),
-        _ => BeginDelete((DeleteRangeRequest)request, context),
+        RangeRequest range => Range(range, context),
+        PutRequest put => Put(put, context),
+        TxnRequest txn => Txn(txn, context),
+        _ => DeleteRange((DeleteRangeRequest)request, context),
     };
 
     /// <summary>
@@ -81,20 +81,20 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         return response;
     }
 
-    private PendingKvRequest BeginPut(PutRequest request, ServerCallContext context)
+    private new PendingKvRequest Put(PutRequest request, ServerCallContext context)
     {
         services.CheckQuota(Quota.CostOf(request));
         RequestValidation.Check(request);
         return Propose(new InternalRaftRequest { Put = request, AcceptsLazyResponse = true }, context);
     }
 
-    private PendingKvRequest BeginDelete(DeleteRangeRequest request, ServerCallContext context)
+    private new PendingKvRequest DeleteRange(DeleteRangeRequest request, ServerCallContext context)
     {
         RequestValidation.Check(request);
         return Propose(new InternalRaftRequest { DeleteRange = request, AcceptsLazyResponse = true }, context);
     }
 
-    private PendingKvRequest BeginTxn(TxnRequest request, ServerCallContext context)
+    private new PendingKvRequest Txn(TxnRequest request, ServerCallContext context)
     {
         services.CheckQuota(Quota.CostOf(request));
         RequestValidation.Check(request, services.Options.MaxTxnOperations);
@@ -103,7 +103,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
             : Propose(new InternalRaftRequest { Txn = request, AcceptsLazyResponse = true }, context);
     }
 
-    private PendingKvRequest BeginRange(RangeRequest request, ServerCallContext context)
+    private new PendingKvRequest Range(RangeRequest request, ServerCallContext context)
     {
         RequestValidation.Check(request);
         return AskReadIndex(request, request.Serializable, context);

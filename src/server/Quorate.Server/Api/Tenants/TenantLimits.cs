@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Grpc.Core;
-using Quorate.Fairness;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Server.Replication;
@@ -49,14 +48,8 @@ internal sealed class TenantLimits
 
     public int WatchCounterCount => _watches.Count;
 
-    /// <summary>
-    /// Proposes a request, unless it would exceed a limit of its user or of a prefix. In that case the result fails with
-    /// RESOURCE_EXHAUSTED.
-    /// </summary>
-    public ValueTask<object> ProposeAsync(InternalRaftRequest request, IQueuedCall? call, CancellationToken cancellation) =>
-        _table?.LimitsOf(request) is { } limits
-            ? ProposeWithinAsync(request, limits, call, call?.CancellationToken ?? cancellation)
-            : _member.ProposeAsync(request, call, cancellation);
+    /// <summary>Returns the limits of the user and the prefixes that apply to a request; null if there are none.</summary>
+    public List<ActiveLimit>? Of(InternalRaftRequest request) => _table?.LimitsOf(request);
 
     /// <summary>Like <see cref="WatchStream.Create"/>, but throws if the user may have no more watchers.</summary>
     /// <param name="user">Null if the caller is not authenticated.</param>
@@ -80,7 +73,11 @@ internal sealed class TenantLimits
         }
     }
 
-    private async ValueTask<object> ProposeWithinAsync(InternalRaftRequest request, List<ActiveLimit> limits, IQueuedCall? call,
+    /// <summary>
+    /// Reserves room for a request in its limits, or fails with RESOURCE_EXHAUSTED. The caller proposes the request, and must
+    /// then pass the result to <see cref="Settle"/>.
+    /// </summary>
+    public async ValueTask<LimitReservation[]> ReserveAsync(InternalRaftRequest request, List<ActiveLimit> limits,
         CancellationToken cancellation)
     {
         // Check the permissions before reserving. Without this, a user could fill the limit of another user's prefix with writes
@@ -108,31 +105,24 @@ internal sealed class TenantLimits
             }
         }
 
-        try
-        {
-            object response = await _member.ProposeAsync(request, call, cancellation).ConfigureAwait(false);
-            Release(claims);
-            return response;
-        }
-        catch (Exception error)
-        {
-            if (error is EtcdException { Code: not (StatusCode.Unavailable or StatusCode.DeadlineExceeded) })
-            {
-                Release(claims);
-            }
-            else
-            {
-                // The outcome is unknown, as after a timeout or a cancellation. The write may be in the log and be applied later,
-                // so its reservation stays.
-                _uncertain.Add(claims);
-            }
+        return claims;
+    }
 
-            throw;
-        }
-        finally
+    /// <param name="error">How the proposal has failed; null if it was applied.</param>
+    public void Settle(LimitReservation[] claims, Exception? error)
+    {
+        if (error is null or EtcdException { Code: not (StatusCode.Unavailable or StatusCode.DeadlineExceeded) })
         {
-            Array.ForEach(claims, EndFlight);
+            Release(claims);
         }
+        else
+        {
+            // The outcome is unknown, as after a timeout or a cancellation. The write may be in the log and be applied later, so
+            // its reservation stays.
+            _uncertain.Add(claims);
+        }
+
+        Array.ForEach(claims, EndFlight);
     }
 
     private void EndFlight(LimitReservation claim)

@@ -1,5 +1,6 @@
 using Quorate.Protocol;
 using Quorate.Replication.Tests.Members;
+using Quorate.Server.Api;
 using Quorate.Server.Api.Tenants;
 using static Quorate.Server.Tests.Api.Calls;
 
@@ -13,7 +14,7 @@ public sealed class TenantLimitsTests
 {
     private readonly VirtualCluster _cluster = new("a", "b", "c");
     private readonly VirtualMember _machine;
-    private TenantLimits _limits;
+    private ServiceContext _services;
 
     public TenantLimitsTests()
     {
@@ -25,10 +26,12 @@ public sealed class TenantLimitsTests
 
         _cluster.Until(() => _cluster.Machines.All(machine => machine.Running is { IsReady: true, Cluster.Version: not null }));
         _machine = _cluster.Machines.First(machine => !machine.Running.IsLeader);
-        _limits = new TenantLimits(_machine.Running);
+        _services = new ServiceContext(_machine.Running, new ApiOptions());
     }
 
-    private long Used => _limits.All.Single().Used;
+    private TenantLimits Limits => _services.Limits;
+
+    private long Used => Limits.All.Single().Used;
 
     [Fact]
     public void Overwritten_and_deleted_values_count_towards_a_tenants_byte_limit_until_a_compaction()
@@ -45,14 +48,14 @@ public sealed class TenantLimitsTests
         Assert.Equal(3068, Used);
         Assert.True(Passes(Put("/b")));
         Compact();
-        Assert.Equal((0, 2), (Used, _limits.All.Single().Refusals));
+        Assert.Equal((0, 2), (Used, Limits.All.Single().Refusals));
     }
 
     [Theory]
     [InlineData("bytes=3000:/a/")]
     [InlineData("keys=3:/a/")]
     [InlineData("writes-per-second=3:u")]
-    public void Writes_that_are_not_yet_applied_count_towards_a_tenants_limits(string limit)
+    public void Writes_that_are_not_yet_applied_count_towards_a_tenantsLimits(string limit)
     {
         Set(limit);
         Task<object>[] puts = [.. Enumerable.Range(0, 10).Select(number => Begin(Put($"/a/{number}")))];
@@ -209,7 +212,7 @@ public sealed class TenantLimitsTests
         Assert.Equal([true, true], [Passes(Put("/a/k")), Passes(Put("/a/k"))]);
         _machine.Crash();
         _machine.Start();
-        _limits = new TenantLimits(_machine.Running);
+        _services = new ServiceContext(_machine.Running, new ApiOptions());
         _cluster.Until(() => _machine.Running.IsReady);
         Measure();
         Assert.Equal(2000, Used);
@@ -217,7 +220,7 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void Installing_a_Raft_snapshot_updates_the_limits_and_the_usage_of_tenants()
+    public void Installing_a_Raft_snapshot_updates_theLimits_and_the_usage_of_tenants()
     {
         Set("bytes=99000:/a/", "leases=5:u");
         Assert.Equal([true, true], [Passes(Grant(1)), Passes(Grant(2))]);
@@ -235,7 +238,7 @@ public sealed class TenantLimitsTests
         _cluster.Until(() => _machine.Running.Keyspace.Revision == 41);
         Measure();
         Assert.NotEqual(0, snapshots);
-        Assert.Equal([1, 40_000, 1], _limits.All.Select(limit => limit.Used));
+        Assert.Equal([1, 40_000, 1], Limits.All.Select(limit => limit.Used));
     }
 
     private static InternalRaftRequest Put(string key, string user = "u") => new()
@@ -267,10 +270,10 @@ public sealed class TenantLimitsTests
     /// Measures the usage of each key prefix that has a tenant limit, by scanning its keys. The scans run on the thread pool, so
     /// this method waits in real time.
     /// </summary>
-    private void Measure() => Assert.All(_limits.All, limit => Assert.True(limit.RefreshAsync().Wait(TimeSpan.FromMinutes(1))));
+    private void Measure() => Assert.All(Limits.All, limit => Assert.True(limit.RefreshAsync().Wait(TimeSpan.FromMinutes(1))));
 
     private Task<object> Begin(InternalRaftRequest request, CancellationToken cancellation = default) =>
-        _limits.ProposeAsync(request, call: null, cancellation).AsTask();
+        _services.ProposeAsync<object>(request, caller: null, cancellation).AsTask();
 
     private bool Passes(InternalRaftRequest request)
     {
