@@ -3,6 +3,14 @@ namespace Quorate.Protocol.Verdicts;
 /// <summary>Finds what needs attention in a cluster, and writes the text and the suggested command of each concern.</summary>
 internal static class ClusterConcernFinder
 {
+    private static readonly Concern s_noMemory = new(ConcernKind.Alarm, 0,
+        "The NOSPACE alarm blocks writes, because memory is full. It ends by itself once there is room");
+
+    private static readonly Concern s_noSpace = new(ConcernKind.Alarm, 0, "The NOSPACE alarm blocks writes. Compact and "
+        + "defragment, free disk space, or raise the quota. If the alarm remains, disarm it", "etcdctl alarm disarm");
+
+    public static bool IsNoSpaceAlarm(Concern concern) => concern == s_noSpace || concern == s_noMemory;
+
     public static IReadOnlyList<Concern> Find(ClusterVerdict cluster, IEnumerable<string> alarms)
     {
         List<Concern> found = cluster.HasLeader ? [] : [WithoutLeader(cluster)];
@@ -203,10 +211,7 @@ internal static class ClusterConcernFinder
 
     private static Concern OfAlarm(string alarm, bool isMemoryFull) => alarm switch
     {
-        "NOSPACE" when isMemoryFull => new(ConcernKind.Alarm, 0,
-            "The NOSPACE alarm blocks writes, because memory is full. It ends by itself once there is room"),
-        "NOSPACE" => new(ConcernKind.Alarm, 0, "The NOSPACE alarm blocks writes. Compact and defragment, free disk space, or "
-            + "raise the quota. If the alarm remains, disarm it", "etcdctl alarm disarm"),
+        "NOSPACE" => isMemoryFull ? s_noMemory : s_noSpace,
         _ => new(ConcernKind.Alarm, 0, $"The alarm {alarm} stops the cluster. Replace the member that `etcdctl alarm list` "
             + "names, then disarm it", "etcdctl alarm disarm"),
     };

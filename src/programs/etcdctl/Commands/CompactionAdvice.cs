@@ -2,6 +2,7 @@ using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Protocol;
 using Quorate.Protocol.SpaceUse;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Etcdctl.Commands;
 
@@ -17,8 +18,7 @@ internal static class CompactionAdvice
     public static async Task<IReadOnlyList<Concern>> AddAsync(ClusterVerdict verdict, EtcdClient client)
     {
         List<Concern> concerns = [.. verdict.Concerns];
-        int alarm =
-            concerns.FindIndex(each => each.Kind == ConcernKind.Alarm && each.Text.Contains("NOSPACE", StringComparison.Ordinal));
+        int alarm = concerns.FindIndex(ClusterConcernFinder.IsNoSpaceAlarm);
         if (alarm >= 0 && verdict.HasLeader)
         {
             concerns.Insert(alarm + 1, await FindAsync(client).ConfigureAwait(false));
