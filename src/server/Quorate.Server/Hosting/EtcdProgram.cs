@@ -27,6 +27,9 @@ public static partial class EtcdProgram
     private const int Failed = 1;
     private const int Misused = 2;
 
+    /// <summary>EX_CONFIG of sysexits.h, after which our systemd unit does not start the member again.</summary>
+    private const int Declined = 78;
+
     private const string Replacement =
         "the data directory is older than what this member has acknowledged, as after a restored machine snapshot: "
         + "remove the member with `etcdctl member remove`, announce it again with `etcdctl member add`, "
@@ -183,7 +186,7 @@ public static partial class EtcdProgram
                 return 0;
             case RunOutcome.Fail { StartError: { } error }:
                 LogFailedStart(error, options, log);
-                return Failed;
+                return error is BootstrapException { ForbidsRestart: true } ? Declined : Failed;
             default:
                 log.Fatal("server error", Explain(await starter.Server!.Stopped.ConfigureAwait(false), starter.Server.Failure));
                 return Failed;

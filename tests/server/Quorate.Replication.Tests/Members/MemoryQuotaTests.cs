@@ -369,8 +369,10 @@ public sealed class MemoryQuotaTests
         VirtualMember upgraded = StopAndShrinkOne(keys: 103);
         _cluster.Machines.ForEach(ImitateFormerRule);
 
-        Assert.Contains("too little memory for the data", Assert.Throws<BootstrapException>(() => upgraded.Start()).Message);
+        BootstrapException refusal = Assert.Throws<BootstrapException>(() => upgraded.Start());
 
+        Assert.Contains("too little memory for the data", refusal.Message);
+        Assert.True(refusal.ForbidsRestart);
         Assert.Empty(upgraded.Sent);
         Add(1);
         CleanUp();

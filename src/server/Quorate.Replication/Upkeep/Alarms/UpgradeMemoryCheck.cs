@@ -59,6 +59,7 @@ internal static class UpgradeMemoryCheck
     private static BootstrapException Refusal(long data, long limit) => new("this member has too little memory for the data: "
         + $"keys, leases and users take {ByteSize.Format(data)}, and its limit is {ByteSize.Format(limit)}")
     {
+        ForbidsRestart = true,
         Advice = "The voters on 0.6.0 would refuse all writes if it started. The cluster continues, and the data directory is "
             + "intact. Stop its service, and upgrade no other member. Give it more memory, shrink the data, or go back to 0.6.0",
     };
