@@ -20,6 +20,7 @@
     - href: ../deploy/kubernetes.md
     - href: operations/members.md
     - href: operations/spares.md
+    - href: operations/autoscaling.md
     - href: operations/replicas.md
     - href: operations/configuring.md
     - href: operations/securing.md
@@ -84,6 +85,7 @@
     - href: architecture.md
     - href: internals/requests.md
     - href: internals/consensus.md
+    - href: internals/spares.md
     - href: internals/lifecycle.md
     - href: internals/storage.md
     - href: internals/scheduling.md
