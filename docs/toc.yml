@@ -95,5 +95,6 @@
     - href: internals/testing.md
     - href: internals/code-map.md
     - href: benchmarks.md
+    - href: ../bench/README.md
     - { name: Specification of etcd, href: ../spec/README.md }
     - href: ../CONTRIBUTING.md

@@ -39,7 +39,8 @@ public sealed partial class ReferenceTests
         string[] pages =
         [
             .. Directory.GetFiles(Checkout.Root, "*.md"),
-            .. ((string[])[".ci", "docs", "deploy", "spec", "src", "tests"]).SelectMany(folder => Checkout.Find(folder, "*.md"))
+            .. ((string[])[".ci", "bench", "docs", "deploy", "spec", "src", "tests"])
+                .SelectMany(folder => Checkout.Find(folder, "*.md"))
                 .Select(path => Path.Combine(Checkout.Root, path)),
         ];
         string[] broken = [.. pages.SelectMany(page => Link().Matches(File.ReadAllText(page))
