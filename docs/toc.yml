@@ -91,6 +91,7 @@
     - href: internals/scheduling.md
     - href: internals/supervision.md
     - href: internals/networking.md
+    - href: internals/client-watches.md
     - href: internals/reliability.md
     - href: internals/testing.md
     - href: internals/code-map.md
