@@ -74,8 +74,8 @@ public sealed class EtcdServerOptions
 
     /// <summary>
     /// The member's share of the program's memory in bytes; null for all that the process may use. The member behaves as in a
-    /// container of this size, at least 128 MiB: it sizes its buffers by it, and its data must fit into 45 % of it. To size only
-    /// the buffers, set <c>memory-bytes</c> in <see cref="Flags"/> instead.
+    /// container of this size, at least 128 MiB: it sizes its buffers by it, and limits its data to about half of it. To size
+    /// only the buffers, set <c>memory-bytes</c> in <see cref="Flags"/> instead.
     /// </summary>
     public long? MemoryBytes { get; set; }
 
