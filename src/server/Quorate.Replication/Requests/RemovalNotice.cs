@@ -20,8 +20,8 @@ internal static class RemovalNotice
         ClusterMember? member = local.LeaderId != 0 && local.IsConnected(id) && view.Voters.Any(voter => voter.Id != id)
             ? view.Members.GetValueOrDefault(id) : null;
         Task notice = SendAsync(isWithdrawn: false);
-        local.Supervisor.Observe("removal", notice);
         await notice.WaitAsync(patience, local.Options.Time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        local.Supervisor.Observe("removal", notice);
         try
         {
             await remove().ConfigureAwait(false);
