@@ -122,6 +122,49 @@ public sealed class SecretCommandTests : IDisposable
         Assert.Contains("give a current --dest-profile or --dest-cacert", error);
     }
 
+    [Fact]
+    [LinuxOnly]
+    public async Task Cluster_init_names_a_waiting_host_with_another_secret_whichever_host_it_asks()
+    {
+        using var stop = new CancellationTokenSource();
+        string[] names = ["ours", "other"];
+        List<Task> hosts = [];
+        foreach (string name in names)
+        {
+            await SucceedsAsync($"cluster secret new ~/{name}.secret");
+            Directory.CreateDirectory($"{_directory}/{name}");
+            hosts.Add(EtcdServer.StartAsync(new EtcdServerOptions
+            {
+                Name = name,
+                DataDirectory = $"{_directory}/{name}/data",
+                ListenClientUrls = [UrlOf(name)],
+                ListenPeerUrls = ["https://127.0.0.1:0"],
+                Join = [.. names.Select(UrlOf)],
+                Flags = { ["cluster-secret"] = $"{_directory}/{name}.secret" },
+            }, stop.Token));
+        }
+
+        try
+        {
+            await SaysAsync("ours", "ours cannot join: the host has another cluster secret");
+            await SaysAsync("other", "which belongs to another cluster secret");
+        }
+        finally
+        {
+            await stop.CancelAsync();
+            await Assert.ThrowsAnyAsync<OperationCanceledException>(() => Task.WhenAll(hosts));
+        }
+
+        string UrlOf(string name) => $"unixs://{_directory}/{name}/localhost";
+
+        Task SaysAsync(string asked, string text)
+        {
+            string command = $"cluster init --cluster-secret=~/ours.secret --endpoints={UrlOf(asked)} --wait=0s", error = "";
+            return Eventually.HoldsAsync(
+                async () => (error = (await RunAsync(command)).Error).Contains(text, StringComparison.Ordinal), () => error);
+        }
+    }
+
     private async Task<EtcdServer> StartAsync()
     {
         await SucceedsAsync("cluster secret new ~/s");

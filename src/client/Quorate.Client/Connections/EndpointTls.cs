@@ -44,8 +44,9 @@ internal sealed class EndpointTls(SslClientAuthenticationOptions? given)
         catch (Exception error)
         {
             await stream.DisposeAsync().ConfigureAwait(false);
+            string guess = error is IOException ? "still wait to join its cluster, or expect http://" : "expect http://";
             string reason = certificateError ?? TlsAlert.Of(error)
-                ?? $"the TLS handshake failed: {error.GetBaseException().Message} (does the member expect http://?)";
+                ?? $"the TLS handshake failed: {error.GetBaseException().Message} (does the member {guess}?)";
             throw error switch
             {
                 AuthenticationException => new AuthenticationException(reason),

@@ -60,6 +60,9 @@ internal sealed class CertificateTrust
     /// </summary>
     public static bool IsUnknownAuthority(string error) => error == ErrorPrefix + CertificatePathBuilder.UnknownAuthority;
 
+    /// <summary>Whether the message of a failed handshake is an error from <see cref="GetServerError"/>.</summary>
+    public static bool IsRefusal(string error) => error.StartsWith(ErrorPrefix, StringComparison.Ordinal);
+
     /// <summary>
     /// Returns the certificates that the other side has sent, its own first. In a validation callback, .NET passes the others in
     /// the chain's <c>ExtraStore</c>.

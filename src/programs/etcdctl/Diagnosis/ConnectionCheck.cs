@@ -26,7 +26,7 @@ internal sealed class ConnectionCheck(CredentialFlags names)
     private const string NoGrpc = "the server does not speak gRPC: use the client port (usually 2379), not the peer port";
 
     private const string NoHandshake = "the server closes the connection before the TLS handshake: see whether a load balancer "
-        + "has no running member, or whether a member that still waits with --join refuses your certificates";
+        + "has no running member";
 
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(2);
 
@@ -46,7 +46,7 @@ internal sealed class ConnectionCheck(CredentialFlags names)
     private async Task<string?> FindCauseAsync(string endpoint, FileTlsOptions? tls, CancellationToken cancellation)
     {
         ClientEndpoint target = FileTlsOptions.ParseEndpoint(endpoint, tls);
-        string? cause = await ConnectAsync(target, tls, cancellation).ConfigureAwait(false);
+        string? cause = await ConnectAsync(target, tls, SslApplicationProtocol.Http2, cancellation).ConfigureAwait(false);
         if (cause is not (NoGrpc or NoHandshake))
         {
             return cause;
@@ -54,11 +54,19 @@ internal sealed class ConnectionCheck(CredentialFlags names)
 
         var host = new WaitingMemberClient(new HttpConnector(tls?.Client ?? TlsClient.Default, proxies: null),
             target.ToUri(tls is not null), target.Place, target.ServerName);
-        return await host.TryDescribeAsync(s_limit, cancellation).ConfigureAwait(false) is { } waiting
-            ? InvisibleCharEscaper.OneLine($"{waiting.Name} still waits with --join: {waiting.Reason}") : cause;
+        if (await host.TryDescribeAsync(s_limit, cancellation).ConfigureAwait(false) is { } waiting)
+        {
+            return InvisibleCharEscaper.OneLine($"{waiting.Name} still waits with --join: {waiting.Reason}");
+        }
+
+        // A waiting member ends a handshake for HTTP/2 before it shows its certificate. One for HTTP/1.1 reveals a refusal.
+        return cause is NoHandshake
+            && await ConnectAsync(target, tls, SslApplicationProtocol.Http11, cancellation).ConfigureAwait(false)
+                is { } refusal and not NoGrpc ? refusal : cause;
     }
 
-    private async Task<string?> ConnectAsync(ClientEndpoint target, FileTlsOptions? tls, CancellationToken cancellation)
+    private async Task<string?> ConnectAsync(ClientEndpoint target, FileTlsOptions? tls, SslApplicationProtocol protocol,
+        CancellationToken cancellation)
     {
         EndPoint place = target.Place;
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
@@ -75,7 +83,7 @@ internal sealed class ConnectionCheck(CredentialFlags names)
                 };
             }
 
-            (string? cause, bool hasCertificate) = await TryTlsAsync(place, target.ServerName, tls, limit.Token)
+            (string? cause, bool hasCertificate) = await TryTlsAsync(place, target.ServerName, tls, protocol, limit.Token)
                 .ConfigureAwait(false);
             string remedy = tls?.Client.Own is null or CertificateKeyFiles ? "the endpoint must begin with http://"
                 : "a profile or a cluster secret needs a member with --cluster-secret";
@@ -126,18 +134,18 @@ internal sealed class ConnectionCheck(CredentialFlags names)
 
     /// <returns>The reason why the TLS connection fails, or null; and whether the server has presented a certificate.</returns>
     private async Task<(string? Cause, bool HasCertificate)> TryTlsAsync(EndPoint place, string host, FileTlsOptions? tls,
-        CancellationToken limit)
+        SslApplicationProtocol protocol, CancellationToken limit)
     {
         string? refused = null;
         bool hasCertificate = false;
         SslClientAuthenticationOptions options = (tls?.Client ?? TlsClient.Default).CreateOptions(host, error => refused = error);
-        options.ApplicationProtocols = [SslApplicationProtocol.Http2];
+        options.ApplicationProtocols = [protocol];
         RemoteCertificateValidationCallback accepts = options.RemoteCertificateValidationCallback!;
         options.RemoteCertificateValidationCallback = (sender, certificate, chain, errors) =>
         {
             hasCertificate = true;
             bool isAccepted = accepts(sender, certificate, chain, errors);
-            refused = isAccepted ? null : Describe(certificate as X509Certificate2, host, refused ?? "");
+            refused = isAccepted ? null : Describe(certificate as X509Certificate2, host, refused ?? "", tls);
             return isAccepted;
         };
         using var secure = new SslStream(await Dialer.Default.OpenAsync(place, limit).ConfigureAwait(false));
@@ -172,7 +180,7 @@ internal sealed class ConnectionCheck(CredentialFlags names)
         return (refused ?? $"the server refused the TLS connection, perhaps for {guess}: {text}", hasCertificate);
     }
 
-    private string Describe(X509Certificate2? certificate, string host, string error)
+    private string Describe(X509Certificate2? certificate, string host, string error, FileTlsOptions? tls)
     {
         if (certificate is null)
         {
@@ -193,7 +201,8 @@ internal sealed class ConnectionCheck(CredentialFlags names)
         if (CertificateTrust.IsUnknownAuthority(error) && Identity.IsOfHolder(certificate))
         {
             Flag<string> other = names == ConnectionFlags.Own ? ConnectionFlags.SecretFile : names.CaCert;
-            return $"the server's certificate is signed by an unknown authority ({certificate.Issuer}); "
+            string owner = tls?.Client.Own is null or CertificateKeyFiles ? "" : ", which belongs to another cluster secret";
+            return $"the server's certificate is signed by an unknown authority ({certificate.Issuer}){owner}; "
                 + $"give a current --{names.Profile.Name} or --{other.Name} of this cluster";
         }
 

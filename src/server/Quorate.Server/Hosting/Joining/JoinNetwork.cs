@@ -12,6 +12,7 @@ using Quorate.Replication.Joining;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Membership;
 using Quorate.Transport;
+using Quorate.Transport.Issuing;
 using Quorate.Transport.NameResolution;
 using Quorate.Transport.Tls;
 
@@ -99,7 +100,7 @@ internal sealed class JoinNetwork : IJoinNetwork
     {
         if (_waiting.TryRemove(endpoint, out _))
         {
-            _ = await RespondsToHttpAsync(endpoint, timeout, cancellation).ConfigureAwait(false);
+            _ = await FindHttpErrorAsync(endpoint, timeout, cancellation).ConfigureAwait(false);
         }
 
         try
@@ -108,7 +109,14 @@ internal sealed class JoinNetwork : IJoinNetwork
         }
         catch (NotServedException error)
         {
-            if (!await RespondsToHttpAsync(endpoint, timeout, cancellation).ConfigureAwait(false))
+            EtcdException? httpError = await FindHttpErrorAsync(endpoint, timeout, cancellation).ConfigureAwait(false);
+            if (httpError is NotServedException { Remedy: { } remedy })
+            {
+                // A waiting member ends a handshake for HTTP/2 before it shows its certificate, so only this error has the cause.
+                throw new JoinFlagException(httpError.Message, remedy);
+            }
+
+            if (httpError is not null)
             {
                 throw new JoinFlagException(UsesTls(endpoint) ? error.Message : "it closes the connection, and may expect TLS",
                     $"{CheckTls}; also that it is a client URL, not a peer URL or a load balancer without a running member");
@@ -128,22 +136,23 @@ internal sealed class JoinNetwork : IJoinNetwork
         }
     }
 
+    /// <summary>Returns why an endpoint does not respond to HTTP/1.1; null if it does.</summary>
     /// <exception cref="EtcdException">
     /// The endpoint is unreachable, or it is a member that still waits for its cluster.
     /// </exception>
-    private async Task<bool> RespondsToHttpAsync(JoinEndpoint endpoint, TimeSpan timeout, CancellationToken cancellation)
+    private async Task<EtcdException?> FindHttpErrorAsync(JoinEndpoint endpoint, TimeSpan timeout, CancellationToken cancellation)
     {
         try
         {
             if (await TryDescribeAsync(endpoint, timeout, cancellation).ConfigureAwait(false) is null)
             {
-                return true;
+                return null;
             }
         }
         catch (EtcdException error) when (error is NotServedException
             || (UsesTls(endpoint) && error.InnerException is SocketException { SocketErrorCode: SocketError.ConnectionReset }))
         {
-            return false;
+            return error;
         }
 
         _waiting[endpoint] = true;
@@ -205,7 +214,7 @@ internal sealed class JoinNetwork : IJoinNetwork
     }, timeout, cancellation);
 
     /// <summary>Runs a call within a time limit, and converts its errors into an <see cref="EtcdException"/>.</summary>
-    private static async Task<T> TryAsync<T>(Func<CancellationToken, Task<T>> call, TimeSpan timeout,
+    private async Task<T> TryAsync<T>(Func<CancellationToken, Task<T>> call, TimeSpan timeout,
         CancellationToken cancellation)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
@@ -224,7 +233,7 @@ internal sealed class JoinNetwork : IJoinNetwork
         }
     }
 
-    private static EtcdException Translate(Exception error)
+    private EtcdException Translate(Exception error)
     {
         if (error is EtcdException { InnerException: RpcException { Status.DebugException: null } } refusal)
         {
@@ -247,11 +256,25 @@ internal sealed class JoinNetwork : IJoinNetwork
         }
 
         Exception cause = error.GetBaseException();
+        if (CertificateTrust.IsUnknownAuthority(cause.Message) && _tls.Tls is { Client.Own: RenewingCertificate })
+        {
+            return new NotServedException($"the host has another cluster secret, or none: {cause.Message}")
+            {
+                Remedy = "give all hosts a copy of the same file for --cluster-secret",
+            };
+        }
+
         return cause is not (SocketException or TimeoutException)
             && CallFailure.Causes(error).Any(each => each is HttpRequestException or HttpIOException)
             ? new NotServedException(TlsAlert.Of(cause) ?? CallFailure.Reason(error))
+            {
+                Remedy = IsAboutCertificate(cause) ? CheckTls : null,
+            }
             : new EtcdException(StatusCode.Unavailable, cause.Message, cause);
     }
+
+    private static bool IsAboutCertificate(Exception cause) =>
+        TlsAlert.CodeOf(cause) is { } alert ? TlsAlert.IsAboutCertificate(alert) : CertificateTrust.IsRefusal(cause.Message);
 
     private static bool NeedsLogin(EtcdException error) => ClusterConnection.IsStale(error.Message)
         || error.Kind is EtcdErrorKind.PermissionDenied or EtcdErrorKind.UserNotFound
@@ -333,5 +356,9 @@ internal sealed class JoinNetwork : IJoinNetwork
     /// request.
     /// </summary>
     private sealed class NotServedException(string message, StatusCode code = StatusCode.Unavailable)
-        : EtcdException(code, message);
+        : EtcdException(code, message)
+    {
+        /// <summary>What to do if either side has refused the other's certificate; null after other failures.</summary>
+        public string? Remedy { get; init; }
+    }
 }
