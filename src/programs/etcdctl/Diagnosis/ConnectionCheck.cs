@@ -104,11 +104,25 @@ internal sealed class ConnectionCheck(CredentialFlags names)
         }
         catch (OperationCanceledException)
         {
-            return $"no connection within {s_limit.TotalSeconds} s";
+            return $"the port accepts connections, but nothing responds within {s_limit.TotalSeconds} s: the member may hang, or "
+                + "wait for a quorum after its start, in which case its log names the missing voters";
         }
         catch (IOException error)
         {
             return error.Message;
+        }
+    }
+
+    /// <exception cref="IOException">The time ran out before the connection was accepted.</exception>
+    private static async Task<Stream> DialAsync(EndPoint place, CancellationToken limit)
+    {
+        try
+        {
+            return await Dialer.Default.OpenAsync(place, limit).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            throw new IOException($"no connection within {s_limit.TotalSeconds} s");
         }
     }
 
@@ -118,7 +132,7 @@ internal sealed class ConnectionCheck(CredentialFlags names)
     /// </summary>
     private static async Task<byte[]?> AskPlainAsync(EndPoint place, CancellationToken limit)
     {
-        using Stream stream = await Dialer.Default.OpenAsync(place, limit).ConfigureAwait(false);
+        using Stream stream = await DialAsync(place, limit).ConfigureAwait(false);
         var answer = new byte[4];
         try
         {
@@ -148,7 +162,7 @@ internal sealed class ConnectionCheck(CredentialFlags names)
             refused = isAccepted ? null : Describe(certificate as X509Certificate2, host, refused ?? "", tls);
             return isAccepted;
         };
-        using var secure = new SslStream(await Dialer.Default.OpenAsync(place, limit).ConfigureAwait(false));
+        using var secure = new SslStream(await DialAsync(place, limit).ConfigureAwait(false));
         string text = "it ended the connection after the handshake";
         try
         {
