@@ -15,7 +15,8 @@ public partial class EtcdClient
     /// <summary>
     /// Returns the changes of a key or a range until it is cancelled. If the connection is lost or the member has no leader, the
     /// watch continues at another member, without repeating or skipping a change. Watches share streams, but a slow reader
-    /// does not delay the others.
+    /// does not delay the others: once it is some megabytes behind, its watch stops receiving until it has caught up. A
+    /// compaction in that time can end the watch, so move slow work to a queue of your own.
     /// </summary>
     /// <exception cref="EtcdCompactedException">
     /// Thrown while reading: changes that the watch has not received yet were compacted, or the cluster was restored.
@@ -27,7 +28,7 @@ public partial class EtcdClient
     /// </exception>
     public virtual IAsyncEnumerable<WatchBatch> WatchAsync(KeyRange range, WatchOptions? options = null,
         CancellationToken cancellation = default) =>
-        WatchAsync(range, options ?? new WatchOptions(), follows: false, cancellation);
+        WatchAsync(range, options ?? new WatchOptions(), WatchPurpose.Events, cancellation);
 
     /// <summary>
     /// Starts a watch. When the method returns, a member has confirmed the watch. The watch returns all changes after
@@ -94,14 +95,15 @@ public partial class EtcdClient
     /// restored.
     /// </summary>
     internal IAsyncEnumerable<WatchBatch> FollowAsync(KeyRange range, WatchOptions options, CancellationToken cancellation) =>
-        WatchAsync(range, options, follows: true, cancellation);
+        WatchAsync(range, options, WatchPurpose.Lock, cancellation);
 
-    private async IAsyncEnumerable<WatchBatch> WatchAsync(KeyRange range, WatchOptions options, bool follows,
+    internal async IAsyncEnumerable<WatchBatch> WatchAsync(KeyRange range, WatchOptions options, WatchPurpose purpose,
         [EnumeratorCancellation] CancellationToken cancellation)
     {
+        bool follows = purpose == WatchPurpose.Lock;
         using var reader = new WatchReader(this, ToRequest(range, options), cancellation)
         {
-            Purpose = follows ? WatchPurpose.Lock : WatchPurpose.Events,
+            Purpose = purpose,
             Group = !follows && options.StartRevision > 0 ? StreamGroup.CatchingUp : StreamGroup.Settled,
             StartLimit = follows ? null : StartLimit,
             Continuity = follows ? null : new WatchResumeCheck(this, range),

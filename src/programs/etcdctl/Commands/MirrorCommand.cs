@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Quorate.Client;
+using Quorate.Client.Watching;
 using Quorate.CommandLine;
 using Quorate.Tools;
 
@@ -86,7 +87,8 @@ internal static class MirrorCommand
             revision++;
         }
 
-        await foreach (WatchBatch batch in source.WatchAsync(range, new WatchOptions { StartRevision = revision })
+        var options = new WatchOptions { StartRevision = revision };
+        await foreach (WatchBatch batch in source.WatchAsync(range, options, WatchPurpose.Mirror, CancellationToken.None)
             .ConfigureAwait(false))
         {
             foreach (IGrouping<long, WatchEvent> changes in batch.Events.GroupBy(change => change.Pair.ModRevision))
