@@ -116,6 +116,7 @@ internal sealed class ModelCluster : ICallTransport
         ulong leader = Running > Voters / 2 ? Leader : 0;
         return request switch
         {
+            _ when request.GetType() == own.DemandsUserFor => throw Refusal(EtcdErrors.UserNameEmpty),
             StatusRequest => new StatusResponse
             {
                 Header = header,
@@ -208,6 +209,9 @@ internal sealed class ModelCluster : ICallTransport
         public bool IsStalled { get; set; }
 
         public bool HasDiverged { get; set; }
+
+        /// <summary>The type of request that the member refuses for lack of a user; null for none.</summary>
+        public Type? DemandsUserFor { get; set; }
 
         /// <summary>The index of the last applied entry; null if the member has applied all entries.</summary>
         public ulong? Applied { get; set; }

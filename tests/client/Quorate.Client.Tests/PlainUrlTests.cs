@@ -1,6 +1,8 @@
+using Quorate.Client.Members;
+
 namespace Quorate.Client.Tests;
 
-/// <summary>A client that was given only TLS endpoints does not use the plain URLs that members advertise.</summary>
+/// <summary>A client that was given only TLS endpoints sends no credentials or values to the plain URLs of members.</summary>
 public sealed class PlainUrlTests
 {
     [Theory]
@@ -40,10 +42,56 @@ public sealed class PlainUrlTests
     }
 
     [Fact]
-    public void A_running_member_is_not_removed_because_it_was_not_asked()
+    public void Without_a_login_the_members_behind_a_balancer_that_ends_TLS_are_asked_and_a_learner_is_promoted()
+    {
+        var cluster = new ModelCluster(3);
+        using EtcdClient client = Connect(cluster, token: null);
+        var replacement = new MemberReplacement("m3") { NewPeerUrls = [ModelCluster.PeerUrl(9)] };
+
+        Assert.Empty(cluster.Run(client.GetVerdictAsync)!.Concerns);
+        cluster.Run(token => client.ReplaceMemberAsync(replacement, null, token), () =>
+        {
+            cluster.Start(9, "m3");
+            return true;
+        });
+
+        Assert.Equal(["add 9", "promote 9", "remove 3"], cluster.Changes);
+    }
+
+    [Fact]
+    public void An_interceptor_counts_as_a_login_because_it_may_add_credentials()
+    {
+        ModelCluster cluster = WithPlainLastMember(new(3));
+        using EtcdClient anonymous = Connect(cluster, token: null);
+        using var client = new EtcdClient(anonymous.Options with { Interceptors = [new CallObserver((_, _) => { })] });
+
+        Assert.Equal(MemberCondition.Silent, cluster.Run(client.GetVerdictAsync)!.Members[2].Condition);
+    }
+
+    /// <summary>Older versions of etcd tell anyone their status, and refuse only the change.</summary>
+    [Theory]
+    [InlineData(typeof(Protocol.StatusRequest))]
+    [InlineData(typeof(Protocol.MemberListRequest))]
+    [InlineData(typeof(Protocol.MemberAddRequest))]
+    public void A_client_that_is_known_by_its_certificate_returns_to_TLS_when_a_plain_URL_demands_a_user(Type request)
+    {
+        ModelCluster cluster = WithPlainLastMember(new(3) { TellsContacts = true });
+        (cluster.Leader, cluster[3].DemandsUserFor) = (cluster[3].Id, request);
+        using EtcdClient client = Connect(cluster, token: null);
+
+        cluster.Run(token => client.ReplaceMemberAsync(new("m2") { NewPeerUrls = [ModelCluster.PeerUrl(9)] }, null, token));
+
+        Assert.Equal(["add 9"], cluster.Changes);
+    }
+
+    [Theory]
+    [InlineData("t")]
+    [InlineData(null)]
+    public void A_running_member_is_not_removed_because_its_plain_URL_is_out_of_reach(string? login)
     {
         ModelCluster cluster = WithPlainLastMember(new(5));
-        using EtcdClient client = Connect(cluster);
+        cluster[5].IsHidden = login is null;
+        using EtcdClient client = Connect(cluster, token: login);
 
         Assert.Throws<ArgumentException>(() => cluster.Run(token => client.ReplaceMemberAsync(new("m5"), null, token)));
 
@@ -67,11 +115,12 @@ public sealed class PlainUrlTests
         return cluster;
     }
 
-    private static EtcdClient Connect(ModelCluster cluster, string endpoints = "https://10.0.0.1:2379") =>
+    private static EtcdClient Connect(ModelCluster cluster, string endpoints = "https://10.0.0.1:2379", string? token = "t") =>
         new(new EtcdClientOptions
         {
             Endpoints = endpoints.Split(','),
             Tls = new(),
+            Token = token,
             Transport = cluster,
             TimeProvider = cluster.Time,
             Lookup = (_, _) => Task.FromResult<System.Net.IPAddress[]>([]),

@@ -79,6 +79,9 @@ internal class ClusterConnection : IAsyncDisposable
         set => Volatile.Write(ref _token, value);
     }
 
+    /// <summary>Whether calls may carry a secret: a password, a token, or a header that an interceptor adds.</summary>
+    public bool MaySendCredentials => Options is not { User: null, Interceptors: [] } || Token is not null;
+
     /// <summary>
     /// The highest revision that the client has recorded from a response. It falls only when <see cref="Rewind"/> records a
     /// restore.

@@ -23,7 +23,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
     private MemberListResponse? _list;
     private long? _loggedInAt;
 
-    public DirectMemberCalls Calls { get; } = new(client);
+    public DirectMemberCalls Calls { get; } = new(client) { UsesPlainUrls = !client.MaySendCredentials };
 
     /// <summary>Whether the client has a user, so that <c>LookAsync</c> can log in again when members refuse the token.</summary>
     public bool CanLogIn => client.Options.User is not null;
@@ -84,6 +84,9 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             "this endpoint is a gRPC proxy, which does not list the members; give the client URLs of members");
     }
 
+    /// <summary>Whether a member has only plain URLs, while all of the client's endpoints use TLS.</summary>
+    public bool LacksTls(IReadOnlyCollection<string> clientUrls) => client.Endpoints.Resolver.RefusesAll(clientUrls);
+
     public ValueTask DisposeAsync() => Calls.DisposeAsync();
 
     /// <summary>
@@ -130,7 +133,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             condition)
         {
             IsLeader = member.ID == leader,
-            LacksTls = client.Endpoints.Resolver.RefusesAll(member.ClientURLs),
+            LacksTls = !Calls.UsesPlainUrls && LacksTls(member.ClientURLs),
             JoinUrls = client.Endpoints.Resolver.JoinUrlsOf(member.ClientURLs, member.PeerURLs),
             Waiting = _waiting.FirstOrDefault(host => host.PeerUrls.Intersect(member.PeerURLs).Any()),
             HasDiverged = own is { HasDiverged: true },
@@ -157,7 +160,9 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
     {
         IEnumerable<string?> own = client.Options.Endpoints;
         own = client.Options.DiscoveryDomain is null ? own : [null];
-        return [.. _list!.Members.SelectMany(member => member.ClientURLs).Concat(own).Distinct()];
+        IEnumerable<string> advertised = _list!.Members.Select(member => member.ClientURLs)
+            .SelectMany(urls => Calls.UsesPlainUrls && LacksTls(urls) ? urls : urls.Where(client.Endpoints.Resolver.Allows));
+        return [.. advertised.Concat(own).Distinct()];
     }
 
     /// <summary>

@@ -23,6 +23,12 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
     /// </summary>
     public bool LogsIn { get; init; }
 
+    /// <summary>
+    /// Whether to call plain URLs although all of the client's endpoints use TLS, which is only for calls without credentials
+    /// and values. It becomes false when such a URL demands a user: the client is then known by its certificate, which needs TLS.
+    /// </summary>
+    public bool UsesPlainUrls { get; set; }
+
     /// <summary>The time limit of each call. There always is one, because some of the members are expected to be dead.</summary>
     public TimeSpan Timeout { get; } = TimeoutOf(client);
 
@@ -43,6 +49,11 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
                 (calls, options, start) => start(calls, WithToken(options, token)), isRead: false, Timeout, cancellation)
                 .ConfigureAwait(false);
         }
+        catch (EtcdException error) when (url is not null && !client.Endpoints.Resolver.Allows(url) && DemandsUser(error))
+        {
+            UsesPlainUrls = false;
+            throw new EtcdException(StatusCode.Unavailable, $"{url} demands a user, but has no TLS", error);
+        }
         catch (Exception error) when (error is ArgumentException or FormatException)
         {
             // The URL is malformed. Members can advertise any text as their URL, so treat this like an unreachable member.
@@ -53,7 +64,7 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
     /// <summary>Asks whether a member waits with --join at a URL. Returns null if none responds within a second.</summary>
     public async Task<WaitingMember?> FindWaitingAsync(string url, CancellationToken cancellation)
     {
-        if (OptionsFor(client, url) is not { Transport: null } options)
+        if (OptionsFor(client, url, UsesPlainUrls) is not { Transport: null } options)
         {
             return null;
         }
@@ -74,9 +85,8 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
 
     /// <summary>Returns the options for a connection to one URL, without a user or a token.</summary>
     /// <returns>Null if the client may not use the URL (see <see cref="EndpointResolver.Allows"/>).</returns>
-    public static EtcdClientOptions? OptionsFor(ClusterConnection client, string url) => !client.Endpoints.Resolver.Allows(url)
-        ? null
-        : client.Options with
+    public static EtcdClientOptions? OptionsFor(ClusterConnection client, string url, bool mayBePlain = false) =>
+        !mayBePlain && !client.Endpoints.Resolver.Allows(url) ? null : client.Options with
         {
             Endpoints = [EffectiveOptions.WithoutUser(url)],
             DiscoveryDomain = null,
@@ -96,6 +106,10 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
         }
     }
 
+    private static bool DemandsUser(EtcdException error) =>
+        error.Kind is EtcdErrorKind.UserNameEmpty or EtcdErrorKind.PermissionDenied
+        || error.Message.StartsWith("auth: ", StringComparison.Ordinal);
+
     private static CallOptions WithToken(CallOptions options, string? token) =>
         string.IsNullOrEmpty(token) ? options : options.WithHeaders([.. options.Headers ?? [], new("token", token)]);
 
@@ -109,7 +123,7 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
                 return known;
             }
 
-            EtcdClientOptions options = OptionsFor(client, url)
+            EtcdClientOptions options = OptionsFor(client, url, UsesPlainUrls)
                 ?? throw new EtcdException(StatusCode.Unavailable, $"{url} was not called, because it has no TLS");
             if (LogsIn)
             {

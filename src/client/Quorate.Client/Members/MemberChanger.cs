@@ -179,7 +179,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     /// Removes the old member, which is not up, before its successor exists. The silence must have lasted, and the other voters
     /// that are up must form a quorum. The old member may only be unreachable from this client, so the other members must also
     /// have lost contact with it. That last check is skipped if the successor cannot be added first and the cluster would still
-    /// tolerate a further failure after the removal, unless this client could not ask the old member for lack of TLS.
+    /// tolerate a further failure after the removal, unless the old member may be hidden behind a load balancer that ends TLS.
     /// </summary>
     private async Task RemoveIfDeadAsync(MemberObservation old)
     {
@@ -195,7 +195,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         {
             Wait($"{old.Label} does not respond; confirming that it is down");
         }
-        else if (old.Condition == MemberCondition.Down || (spare > 0 && !canAdd && !old.LacksTls)
+        else if (old.Condition == MemberCondition.Down || (spare > 0 && !canAdd && !observer.LacksTls(old.ClientUrls))
             || await KeepsRefusingToAddAsync(old, canAdd).ConfigureAwait(false))
         {
             await RemoveAsync(old).ConfigureAwait(false);

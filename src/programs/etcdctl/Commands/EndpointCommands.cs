@@ -44,7 +44,7 @@ internal static class EndpointCommands
             await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
             IReadOnlyList<MemberInfo> members = await client.ListMembersAsync().ConfigureAwait(false);
             IEnumerable<string> urls = members.SelectMany(member => member.ClientUrls);
-            if (client.Options is { User: null, Token: null })
+            if (!client.Connection.MaySendCredentials)
             {
                 // Without a login, these commands send nothing secret, so they visit every URL as etcd's do.
                 return [.. urls];
