@@ -24,8 +24,8 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     public static readonly Flag<TimeSpan> DialTimeout = Flag.Duration("dial-timeout", "2s",
         "Timeout for connecting to a member, where less than 2s counts as 2s. In etcdctl, it also limits authentication");
     public static readonly Flag<TimeSpan> CommandTimeout = Flag.Duration("command-timeout", "5s",
-        "Timeout for each short request, such as a get or a put. Some commands of etcdctl wait longer, such as txn, user, role "
-        + "and lease list");
+        "Timeout for each short request, such as a get or a put. Unless it is set, some commands of etcdctl wait longer, such "
+        + "as txn, user, role and lease list");
     public static readonly Flag<TimeSpan> KeepaliveTime = Flag.Duration("keepalive-time", "2s",
         "Idle time after which the connection is checked with a ping; less than 10s counts as 10s, and 0 disables pings");
     public static readonly Flag<TimeSpan> KeepaliveTimeout = Flag.Duration("keepalive-timeout", "6s",

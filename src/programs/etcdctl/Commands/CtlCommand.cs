@@ -1,4 +1,5 @@
 using Quorate.CommandLine;
+using Quorate.Tools;
 
 namespace Quorate.Etcdctl.Commands;
 
@@ -7,13 +8,16 @@ internal sealed record CtlCommand(string Path, string Usage, string Description,
     Func<CtlContext, Task<int>> Run) : CommandEntry(Path, Usage, Description, Example, Flags)
 {
     /// <summary>
-    /// Whether --command-timeout limits the unary calls of the command by default. If not, such a call waits until a member
-    /// answers, unless the command gives it a time limit of its own (spec 07 §4.3).
+    /// Whether --command-timeout limits the unary calls of the command. If not, such a call waits until a member answers, unless
+    /// the command gives it a time limit of its own. Commands that stream have no limit. The others for which etcd ignores the
+    /// flag (spec 07 §4.3) have one only if the user asks for it.
     /// </summary>
-    public bool HasTimeout => Words[0] switch
+    public bool HasTimeout(FlagSet flags) => Words switch
     {
-        "txn" or "watch" or "user" or "role" or "lock" or "elect" or "make-mirror" or "check" or "snapshot" => false,
-        "lease" => Words[1] is "grant" or "revoke",
+        ["watch" or "lock" or "elect" or "make-mirror"] => false,
+        ["lease", "keep-alive"] when !flags.Get(LeaseCommands.Once) => false,
+        ["txn" or "user" or "role" or "check" or "snapshot", ..] or ["lease", not ("grant" or "revoke")] =>
+            flags.IsSet(ConnectionFlags.CommandTimeout) && flags.Get(ConnectionFlags.CommandTimeout) > TimeSpan.Zero,
         _ => true,
     };
 }

@@ -142,7 +142,8 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         EtcdClientOptions options = connection.ToOptions(targets);
         options = options with { Balancing = balancing, MaxReceiveBytes = options.MaxReceiveBytes ?? maxReceiveBytes };
         Watch(targets, (FileTlsOptions?)options.Tls, new ConnectionCheck(connection.Names));
-        return new EtcdClient(options with { CallTimeout = command.HasTimeout ? CommandTimeout : null, WaitsForMember = waits });
+        TimeSpan? timeout = command.HasTimeout(flags) ? CommandTimeout : null;
+        return new EtcdClient(options with { CallTimeout = timeout, WaitsForMember = waits });
     }
 
     /// <summary>Connects, makes one call, and returns the response.</summary>
@@ -224,7 +225,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     private void Watch(IReadOnlyList<string> endpoints, FileTlsOptions? tls, ConnectionCheck check)
     {
         _connections.Add((endpoints, tls, check));
-        if (!command.HasTimeout)
+        if (!command.HasTimeout(flags))
         {
             _ = WarnAsync(endpoints, tls, check, _ended.Token);
         }

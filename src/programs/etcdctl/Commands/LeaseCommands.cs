@@ -13,7 +13,8 @@ namespace Quorate.Etcdctl.Commands;
 internal static class LeaseCommands
 {
     private static readonly Flag<bool> s_keys = Flag.Boolean("keys", "Also print the keys that are attached to the lease");
-    private static readonly Flag<bool> s_once = Flag.Boolean("once", "Renew the lease once, and exit");
+
+    public static readonly Flag<bool> Once = Flag.Boolean("once", "Renew the lease once, and exit");
 
     public static readonly IReadOnlyList<CtlCommand> All =
     [
@@ -34,7 +35,7 @@ internal static class LeaseCommands
         new("lease keep-alive", "[options] <leaseID>",
             "Renews a lease until the command is stopped, the lease ends, or no member has renewed it for one TTL",
             "etcdctl lease keep-alive 32695410dcc0ca06",
-            flags => flags.Add(s_once), KeepAliveAsync),
+            flags => flags.Add(Once), KeepAliveAsync),
     ];
 
     private static async Task<int> GrantAsync(CtlContext context)
@@ -188,7 +189,7 @@ internal static class LeaseCommands
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         try
         {
-            if (context.Flags.Get(s_once))
+            if (context.Flags.Get(Once))
             {
                 LeaseKeepAliveResponse only = await client.RenewLeaseOnceAsync(id).ConfigureAwait(false);
                 PrintRenewal(context.Printer, only.TTL > 0 ? only
