@@ -89,7 +89,14 @@ internal static unsafe partial class Posix
     /// </summary>
     public static bool TryAllocate(SafeFileHandle handle, string path, long length)
     {
-        int error = posix_fallocate(handle, 0, length);
+        // Where the file system lacks the call, glibc's posix_fallocate would write to every block instead, while puts wait.
+        int error;
+        do
+        {
+            error = fallocate(handle, mode: 0, offset: 0, length) == 0 ? 0 : Marshal.GetLastPInvokeError();
+        }
+        while (error == Interrupted);
+
         return error == NoSpace ? throw Error("fallocate", path, error) : error == 0;
     }
 
@@ -249,8 +256,8 @@ internal static unsafe partial class Posix
     [LibraryImport("libc", SetLastError = true, StringMarshalling = StringMarshalling.Utf8)]
     private static partial int open(string path, int flags, UnixFileMode mode);
 
-    [LibraryImport("libc")]
-    private static partial int posix_fallocate(SafeFileHandle handle, long offset, long length);
+    [LibraryImport("libc", SetLastError = true)]
+    private static partial int fallocate(SafeFileHandle handle, int mode, long offset, long length);
 
     [LibraryImport("libc", SetLastError = true)]
     private static partial int flock(SafeFileHandle handle, int operation);

@@ -11,7 +11,13 @@ namespace Quorate.Storage.Tests.Files;
 [LinuxOnly]
 public sealed class LinuxFileTests : IDisposable
 {
+    /// <summary>A seccomp filter cannot be removed, so no other test may continue on its thread.</summary>
+    private const TaskCreationOptions OwnThread =
+        TaskCreationOptions.LongRunning | TaskCreationOptions.RunContinuationsAsynchronously;
+
     private static readonly LocalFileSystem s_files = new(isPortable: false);
+    private static readonly (uint X64, uint Arm64) s_fcntl = (72, 25);
+    private static readonly (uint X64, uint Arm64) s_fallocate = (285, 47);
 
     private readonly TemporaryDirectory _directory = new();
 
@@ -97,7 +103,8 @@ public sealed class LinuxFileTests : IDisposable
     [Fact]
     public Task An_open_WAL_cannot_be_opened_again_even_on_a_kernel_without_F_OFD_SETLK() => Task.Factory.StartNew(() =>
     {
-        RefuseRecordLocksOnThisThread();
+        const uint SetRecordLock = 37, Invalid = 22;
+        FailOnThisThread(s_fcntl, SetRecordLock, Invalid);
         using (WriteAheadLog.Create(s_files, _directory["wal"], [], segmentLimit: 4096))
         {
             Assert.Contains("already locked",
@@ -106,23 +113,40 @@ public sealed class LinuxFileTests : IDisposable
         }
 
         Assert.Single(WriteAheadLog.Purge(s_files, _directory["wal"], keep: 0));
-    }, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+    }, CancellationToken.None, OwnThread, TaskScheduler.Default);
 
-    /// <summary>Installs a seccomp filter that makes fcntl(F_OFD_SETLK) fail with EINVAL.</summary>
-    private static void RefuseRecordLocksOnThisThread()
+    [Fact]
+    public Task Without_fallocate_a_file_is_extended_and_nothing_is_written() => Task.Factory.StartNew(() =>
+    {
+        const uint NotSupported = 95;
+        const string Counters = "/proc/thread-self/io";
+        Assert.SkipUnless(File.Exists(Counters), "needs the kernel's I/O accounting");
+        using IFile file = s_files.Open(_directory["segment"], OpenMode.CreateNew);
+        FailOnThisThread(s_fallocate, secondArgument: 0, NotSupported);
+        string before = WriteCalls();
+
+        file.Preallocate(1 << 20);
+
+        Assert.Equal((before, 1L << 20), (WriteCalls(), file.Length));
+
+        static string WriteCalls() => File.ReadLines(Counters).Single(line => line.StartsWith("syscw", StringComparison.Ordinal));
+    }, CancellationToken.None, OwnThread, TaskScheduler.Default);
+
+    /// <summary>Installs a seccomp filter that makes a system call fail if it has a certain second argument.</summary>
+    private static void FailOnThisThread((uint X64, uint Arm64) call, uint secondArgument, uint error)
     {
         const ushort Load = 0x20, SkipUnlessEqual = 0x15, Return = 0x06;
-        const uint CallNumber = 0, SecondArgument = 24, SetRecordLock = 37, Invalid = 0x5_0016, Allow = 0x7fff_0000;
+        const uint CallNumber = 0, SecondArgument = 24, Fail = 0x5_0000, Allow = 0x7fff_0000;
         const int NoNewPrivileges = 38, SetSeccomp = 22, FilterMode = 2;
-        uint fcntl = RuntimeInformation.ProcessArchitecture == Architecture.X64 ? 72u : 25u;
+        uint number = RuntimeInformation.ProcessArchitecture == Architecture.X64 ? call.X64 : call.Arm64;
         static ulong Rule(ushort code, uint value, byte skip = 0) => code | ((ulong)skip << 24) | ((ulong)value << 32);
         ulong[] rules =
         [
             Rule(Load, CallNumber),
-            Rule(SkipUnlessEqual, fcntl, skip: 3),
+            Rule(SkipUnlessEqual, number, skip: 3),
             Rule(Load, SecondArgument),
-            Rule(SkipUnlessEqual, SetRecordLock, skip: 1),
-            Rule(Return, Invalid),
+            Rule(SkipUnlessEqual, secondArgument, skip: 1),
+            Rule(Return, Fail | error),
             Rule(Return, Allow),
         ];
         using var pinned = new PinnedGCHandle<ulong[]>(rules);
