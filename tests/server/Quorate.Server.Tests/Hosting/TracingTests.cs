@@ -56,6 +56,40 @@ public sealed class TracingTests : IDisposable
             part => Assert.Contains(part, text));
     }
 
+    [Theory]
+    [InlineData(":")]
+    [InlineData("dns:///127.0.0.1:")]
+    [InlineData("http://127.0.0.1:")]
+    public async Task The_address_of_the_collector_may_lack_a_host_or_have_a_scheme(string beforePort) =>
+        Assert.Contains("etcdserverpb.KV/Put", await ExportAsync(beforePort));
+
+    [Fact]
+    public async Task A_malformed_address_of_the_collector_is_logged_and_does_not_end_the_member()
+    {
+        await using RunningServer server =
+            await StartAsync("--enable-distributed-tracing", "--distributed-tracing-address=localhost:port");
+
+        await server.Log.LineAsync("no traces are exported", "is not a valid port");
+    }
+
+    [Fact]
+    public async Task Spans_have_the_resource_attributes_of_the_environment_unless_a_flag_sets_them()
+    {
+        const string Variable = "OTEL_RESOURCE_ATTRIBUTES";
+        Environment.SetEnvironmentVariable(Variable, "cloud.region=north-7,service.name=overridden");
+        try
+        {
+            string text = await ExportAsync("127.0.0.1:");
+
+            Assert.Contains("north-7", text);
+            Assert.DoesNotContain("overridden", text);
+        }
+        finally
+        {
+            Environment.SetEnvironmentVariable(Variable, null);
+        }
+    }
+
     [Fact]
     public async Task The_debug_log_records_each_request_without_passwords_or_stored_values()
     {
@@ -129,6 +163,23 @@ public sealed class TracingTests : IDisposable
             await context.Response.Body.WriteAsync(new byte[5], context.RequestAborted);
         });
         return application;
+    }
+
+    /// <summary>Returns what a collector receives from a member that serves one put.</summary>
+    private async Task<string> ExportAsync(string beforePort)
+    {
+        CancellationToken cancellation = TestContext.Current.CancellationToken;
+        var received = new MemoryStream();
+        await using WebApplication collector = Collector(received);
+        await collector.StartAsync(cancellation);
+        await using (await StartAsync("--enable-distributed-tracing", "--distributed-tracing-sampling-rate=1000000",
+            $"--distributed-tracing-address={beforePort}{new Uri(collector.Urls.Single()).Port}"))
+        {
+            await using var client = new EtcdClient(ClientUrl);
+            await client.PutAsync("a", "b", cancellation: cancellation);
+        }
+
+        return Encoding.Latin1.GetString(received.ToArray());
     }
 
     private Task<RunningServer> StartAsync(params string[] flags)

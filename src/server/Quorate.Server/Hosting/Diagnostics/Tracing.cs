@@ -18,22 +18,31 @@ internal sealed class Tracing : IDisposable
 {
     private const double Million = 1_000_000;
 
-    private readonly TracerProvider _provider;
+    private readonly TracerProvider? _provider;
 
     public Tracing(TracingFlags flags, EtcdLog log)
     {
+        string url = UrlOf(flags.Address.Value);
+        if (ClientEndpoint.GetValidationError(url) is { } error)
+        {
+            log.Warn("no traces are exported, because --distributed-tracing-address is malformed", ("error", error));
+            return;
+        }
+
+        var collector = ClientEndpoint.Parse(url);
         string instance = flags.InstanceId.Value;
-        ResourceBuilder resource = ResourceBuilder.CreateEmpty().AddService(flags.ServiceName.Value,
-            autoGenerateServiceInstanceId: false, serviceInstanceId: instance.Length > 0 ? instance : null);
+        ResourceBuilder resource = ResourceBuilder.CreateEmpty().AddEnvironmentVariableDetector()
+            .AddService(flags.ServiceName.Value, autoGenerateServiceInstanceId: false,
+                serviceInstanceId: instance.Length > 0 ? instance : null);
         _provider = Sdk.CreateTracerProviderBuilder()
             .AddSource(RequestSpans.Source)
             .SetResourceBuilder(resource)
             .SetSampler(new ParentBasedSampler(new TraceIdRatioBasedSampler(flags.SamplingRate.Value / Million)))
             .AddOtlpExporter(exporter =>
             {
-                exporter.Endpoint = new Uri($"http://{flags.Address.Value}");
+                exporter.Endpoint = collector.ToUri(hasTlsOptions: false);
                 exporter.Protocol = OtlpExportProtocol.Grpc;
-                exporter.HttpClientFactory = () => CreateHttpClient(log);
+                exporter.HttpClientFactory = () => CreateHttpClient(collector, log);
             })
             .Build();
         log.Info("distributed tracing setup enabled");
@@ -45,12 +54,22 @@ internal sealed class Tracing : IDisposable
     }
 
     /// <summary>Exports the remaining spans.</summary>
-    public void Dispose() => _provider.Dispose();
+    public void Dispose() => _provider?.Dispose();
 
-    private static HttpClient CreateHttpClient(EtcdLog log)
+    /// <summary>Converts a gRPC target, such as ":4317", "dns:///host:4317" or "unix:///path", to a URL.</summary>
+    private static string UrlOf(string target) => target.Split(':', 2) switch
+    {
+        ["dns" or "passthrough", ['/', '/', '/', .. var address]] => $"http://{address}",
+        [_, ['/', ..]] => target,
+        _ => $"http://{target}",
+    };
+
+    private static HttpClient CreateHttpClient(ClientEndpoint collector, EtcdLog log)
     {
         var proxies = WebProxies.FromEnvironment((proxy, target) =>
             log.Info("sending traces through a web proxy", ("address", target), ("proxy", proxy)));
-        return new HttpClient(new HttpConnector(TlsClient.Default, proxies).CreateHandler());
+        var connector = new HttpConnector(TlsClient.Default, proxies);
+        return new HttpClient(
+            collector.IsUnix ? connector.CreateHandler(collector.Place, collector.ServerName) : connector.CreateHandler());
     }
 }
