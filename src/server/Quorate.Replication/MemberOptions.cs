@@ -85,6 +85,9 @@ public sealed partial record MemberOptions
     /// <summary>Whether the member runs inside an application, which would not start it again as a spare.</summary>
     internal bool IsEmbedded { get; init; }
 
+    /// <summary>Ends a start that waits for a database which somebody else has locked.</summary>
+    internal CancellationToken StartCancellation { get; init; }
+
     public bool ForceNewCluster { get; init; }
 
     /// <summary>Whether the data is opened as for <see cref="ForceNewCluster"/>, but without changing log or lineage.</summary>

@@ -9,6 +9,7 @@ namespace Quorate.Replication.Starting;
 /// <summary>Opens the database of a member at its start.</summary>
 internal sealed class DatabaseOpener(MemberOptions options, MemberLogger log)
 {
+    private bool _hasWarned;
     private bool _loggedWait;
 
     public Backend Open()
@@ -83,10 +84,18 @@ internal sealed class DatabaseOpener(MemberOptions options, MemberLogger log)
 
     /// <summary>
     /// Pauses between two attempts to lock a database that another process has open. The attempts have no time limit, so this
-    /// logs the wait once, after ten seconds (spec 06 §7.3).
+    /// warns at once, and adds etcd's own line after ten seconds (spec 06 §7.3).
     /// </summary>
     private void WaitForLockHolder(long begin)
     {
+        options.StartCancellation.ThrowIfCancellationRequested();
+        if (!_hasWarned)
+        {
+            _hasWarned = true;
+            log.Warn("waiting for the database, which another member or tool has locked", ("path", options.DatabasePath),
+                ("remedy", "stop the other one, or give each member its own data directory"));
+        }
+
         if (!_loggedWait && options.Time.GetElapsedTime(begin) >= TimeSpan.FromSeconds(10))
         {
             _loggedWait = true;

@@ -112,7 +112,9 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         {
             Prepared prepared = await PrepareAsync(_completed ?? flags, sockets, cancellation).ConfigureAwait(false);
             _completed = flags.Join.IsUsed ? prepared.Options : null;
-            Server = await StartAsync(prepared, sockets, cancellation).ConfigureAwait(false);
+
+            // Opening the database blocks while it is locked, which must not happen on the thread of an embedding program.
+            Server = await Task.Run(() => StartAsync(prepared, sockets, cancellation), cancellation).ConfigureAwait(false);
         }
         finally
         {
@@ -174,6 +176,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         MemberOptions settings = ComponentOptionsFactory.ForMember(options, isInitialized, log) with
         {
             IsEmbedded = _isEmbedded,
+            StartCancellation = cancellation,
             LeaseTime = LeaseTime,
             HeapLimit = MemoryShare > 0 ? () => Math.Min(ProcessMemory.Heap, HeapPlan.HeapOf(MemoryShare)) : null,
             Supervisor = supervisor,
