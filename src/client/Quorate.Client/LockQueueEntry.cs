@@ -224,6 +224,11 @@ internal sealed class LockQueueEntry
             return true;
         }
 
+        if (Client.Options.IsKnownOutage?.Invoke() == true)
+        {
+            return false;
+        }
+
         if (key is { MayReturn: true, CreateRevision: 0 })
         {
             // The put got no answer, so the cluster is probably unreachable, and the key has to be retired in any case. Leave the

@@ -102,7 +102,8 @@ public sealed class EtcdTestCluster : IAsyncDisposable
     public EtcdClient Connect(Func<EtcdClientOptions, EtcdClientOptions>? configure = null)
     {
         var options = new EtcdClientOptions { Endpoints = _endpoints, CallTimeout = s_callTimeout, TimeProvider = _time };
-        var client = new EtcdClient(configure?.Invoke(options) ?? options);
+        options = configure?.Invoke(options) ?? options;
+        var client = new EtcdClient(options with { IsKnownOutage = () => !HasMajority || AreStopped(options.Endpoints) });
         lock (_clients)
         {
             _clients.Add(client);
@@ -238,6 +239,9 @@ public sealed class EtcdTestCluster : IAsyncDisposable
             await serving.ConfigureAwait(false);
         }
     }
+
+    private bool AreStopped(IReadOnlyList<string> endpoints) =>
+        endpoints.Count > 0 && !endpoints.Except(_endpoints.Where((_, index) => _members[index].Serving is null)).Any();
 
     private EtcdClient[] Clients()
     {

@@ -22,6 +22,25 @@ public sealed class TestClusterTests
         Assert.Equal("good day", (await other.GetAsync("greeting"))?.ValueText);
     }
 
+    [Theory]
+    [InlineData(1, new[] { 0 })]
+    [InlineData(3, new[] { 0 })]
+    [InlineData(3, new[] { 1, 2 })]
+    public async Task Disposing_a_lock_does_not_wait_for_stopped_members_and_releases_it_when_they_return(
+        int members, int[] stopped)
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync(members);
+        EtcdClient client = etcd.Connect(options => options with { Endpoints = [etcd.Endpoints[0]] });
+        EtcdSession session = await client.OpenSessionAsync(TimeSpan.FromHours(1));
+        EtcdLock[] locks = [await client.LockAsync("own", TimeSpan.FromHours(1)), await session.LockAsync("shared")];
+        await Task.WhenAll(stopped.Select(etcd.StopAsync));
+
+        Assert.All(locks, held => Assert.True(held.DisposeAsync().AsTask().IsCompletedSuccessfully));
+
+        await Task.WhenAll(stopped.Select(member => etcd.StartAsync(member)));
+        await Eventually.HoldsAsync(async () => await etcd.Client.CountAsync(KeyRange.All) == 0);
+    }
+
     [Fact]
     public async Task Advancing_the_clock_of_a_test_cluster_expires_only_leases_that_are_not_kept_alive()
     {

@@ -164,6 +164,12 @@ public sealed record EtcdClientOptions
     internal int WatchBufferBytes { get; init; } = 192 * 1024 * 1024;
 
     /// <summary>
+    /// Tells whether no endpoint can serve a write now, which only a test cluster knows for sure. Locks and sessions are then
+    /// released in the background at once, because the test that waits for the release is also the one to end the outage.
+    /// </summary>
+    internal Func<bool>? IsKnownOutage { get; init; }
+
+    /// <summary>
     /// The clock for the timeouts of connections. With a real network it is the system's clock, because sockets do not speed up
     /// when a test advances its <see cref="TimeProvider"/>.
     /// </summary>

@@ -83,7 +83,8 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     {
         try
         {
-            TimeSpan limit = connection.Options.CallTimeout ?? s_longestPatience;
+            TimeSpan limit = connection.Options.IsKnownOutage?.Invoke() == true ? TimeSpan.Zero
+                : connection.Options.CallTimeout ?? s_longestPatience;
             await RevokeAsync(lease).WaitAsync(limit, connection.Options.NetworkTime).ConfigureAwait(false);
         }
         catch (TimeoutException)
