@@ -1,5 +1,6 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Reading;
+using Quorate.Storage;
 
 namespace Quorate.Mvcc;
 
@@ -28,7 +29,7 @@ internal sealed class StoreReplacement(StoreState old, IKeyLeases leases, LongRe
         }
         else
         {
-            _leaseByKey[key.ToArray()] = lease;
+            LargeAllocation.Run((Table: _leaseByKey, Key: key.ToArray(), lease), static set => set.Table[set.Key] = set.lease);
         }
     }
 

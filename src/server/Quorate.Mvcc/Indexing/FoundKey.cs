@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Quorate.Storage;
 
 namespace Quorate.Mvcc.Indexing;
 
@@ -115,7 +116,7 @@ internal readonly struct FoundKey
     /// </param>
     public void CopyRevisions(long at, List<Revision> revisions, out long created, out long version)
     {
-        revisions.EnsureCapacity(revisions.Count + (_history?.Count ?? 0));
+        LargeAllocation.MakeRoom(revisions, _history?.Count ?? 0);
         for (int position = 0; RevisionAt(position) is { } revision && revision.Main <= at; position++)
         {
             revisions.Add(revision);

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Quorate.Storage;
 
 namespace Quorate.Mvcc.Indexing;
 
@@ -80,7 +81,8 @@ internal sealed class KeyHistory(byte[] key)
     /// <param name="revisions">At least one.</param>
     public static KeyHistory Of(byte[] key, ReadOnlySpan<Revision> revisions, long created, long version)
     {
-        var history = new KeyHistory(key) { _later = revisions.Length > 1 ? new Revision[revisions.Length - 1] : null };
+        Revision[]? later = revisions.Length > 1 ? LargeAllocation.Array<Revision>(revisions.Length - 1) : null;
+        var history = new KeyHistory(key) { _later = later };
         foreach (Revision revision in revisions)
         {
             history.Add(revision, created, version);
@@ -103,7 +105,7 @@ internal sealed class KeyHistory(byte[] key)
                 // A deletion is accepted even when memory is full. So the array grows by only one element for a tombstone, which
                 // Size has counted in advance. A long array grows in small steps, because it may be most of the member's data.
                 int step = 4 + Math.Max(Math.Min(count / 4, 1024), count / 32);
-                var larger = new Revision[count < 4 || revision.IsTombstone ? count : count + step];
+                Revision[] larger = LargeAllocation.Array<Revision>(count < 4 || revision.IsTombstone ? count : count + step);
                 _later?.CopyTo(larger, 0);
                 Volatile.Write(ref _later, larger);
             }
@@ -204,7 +206,8 @@ internal sealed class KeyHistory(byte[] key)
             IsCountedInRun = IsCountedInRun,
             IsInTree = IsInTree,
         };
-        compacted._later = compacted._count > 1 ? _later![first..(_count - 1)] : null;
+        compacted._later = compacted._count > 1 ? LargeAllocation.Array<Revision>(compacted._count - 1) : null;
+        _later.AsSpan(first..(_count - 1)).CopyTo(compacted._later);
         return compacted;
     }
 

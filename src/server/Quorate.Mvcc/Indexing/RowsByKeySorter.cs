@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using System.Runtime.InteropServices;
+using Quorate.Storage;
 
 namespace Quorate.Mvcc.Indexing;
 
@@ -112,7 +113,7 @@ internal sealed unsafe class RowsByKeySorter : ISortedKeyReader, IDisposable
             count++;
         }
 
-        revisions.Capacity = Math.Max(revisions.Capacity, count);
+        LargeAllocation.GrowTo(revisions, count);
         CollectionsMarshal.SetCount(revisions, count);
         revisions[--count] = key.Newest.Revision;
         for (int earlier = key.Newest.Earlier; earlier >= 0; earlier = _revisions[earlier].Earlier)

@@ -94,7 +94,7 @@ internal sealed unsafe class StoredIndexReader : ISortedKeyReader, IDisposable
     {
         ulong head = Number();
         int count = head >= 2 && head <= (ulong)_blockLength ? (int)(head / 2) : throw Malformed();
-        revisions.Capacity = Math.Max(revisions.Capacity, revisions.Count + count);
+        LargeAllocation.GrowTo(revisions, revisions.Count + count);
         for (; count > 0; count--)
         {
             _previousMain += StoredIndexFormat.UnZigZag(Number());

@@ -1,3 +1,5 @@
+using Quorate.Storage;
+
 namespace Quorate.Mvcc.Leasing;
 
 /// <summary>One lease. The lock of its <see cref="Lessor"/> guards it.</summary>
@@ -31,6 +33,8 @@ internal sealed class LeaseState(long id, long ttl)
 
     /// <summary>Null until a check of permissions has measured them, and for a lease with few keys.</summary>
     public KeyBounds? Bounds { get; set; }
+
+    public byte[][] CopyKeys() => Keys is null ? [] : LargeAllocation.Run(Keys, static keys => keys.ToArray());
 
     /// <summary>Whether the lease has keys, and a range that contains them all passes a test.</summary>
     public bool IsWithin(Predicate<KeyRange> isAllowed)

@@ -1,4 +1,5 @@
 using Quorate.Mvcc.Backing;
+using Quorate.Storage;
 
 namespace Quorate.Mvcc.Leasing;
 
@@ -37,6 +38,7 @@ internal sealed class LeasedKeyTable
     public void Add(byte[] key, LeaseState lease)
     {
         List<byte[]> keys = lease.Keys ??= new(1);
+        LargeAllocation.MakeRoom(keys, 1);
         _table.Set(key, (lease, keys.Count));
         keys.Add(key);
         lease.Bounds?.Add(key);
@@ -72,7 +74,7 @@ internal sealed class LeasedKeyTable
 
         if (keys.Count < keys.Capacity / 4)
         {
-            keys.TrimExcess();
+            LargeAllocation.Run(keys.TrimExcess);
         }
     }
 }

@@ -2,6 +2,7 @@ using System.ComponentModel;
 using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
+using Quorate.Storage;
 using Quorate.Storage.Schema;
 
 namespace Quorate.Mvcc.Leasing;
@@ -119,6 +120,7 @@ public sealed class Lessor : IKeyLeases
             if (_isPrimary)
             {
                 lease.Expiry = Now + TimeSpan.FromSeconds(lease.Ttl);
+                LargeAllocation.Run(_expiries, static queue => queue.EnsureCapacity(queue.Count + 1));
                 _expiries.Enqueue(id, lease.Expiry);
             }
 
@@ -226,7 +228,7 @@ public sealed class Lessor : IKeyLeases
             }
 
             long remaining = lease.Expiry == TimeSpan.MaxValue ? long.MaxValue : (long)(lease.Expiry - Now).TotalSeconds;
-            return new LeaseInfo(id, lease.Ttl, remaining, withKeys ? lease.Keys?.ToArray() ?? [] : []);
+            return new LeaseInfo(id, lease.Ttl, remaining, withKeys ? lease.CopyKeys() : []);
         }
     }
 
@@ -240,7 +242,7 @@ public sealed class Lessor : IKeyLeases
                 return [];
             }
 
-            return lease.Keys.Count == 1 || lease.IsWithin(isAllowed) ? [first] : [.. lease.Keys];
+            return lease.Keys.Count == 1 || lease.IsWithin(isAllowed) ? [first] : lease.CopyKeys();
         }
     }
 
@@ -319,9 +321,14 @@ public sealed class Lessor : IKeyLeases
         {
             _isPrimary = true;
             TimeSpan start = Now + extension;
-            LeaseState[] leases = [.. _leases.Values];
-            TimeSpan[] expiries = Array.ConvertAll(leases,
-                lease => start + TimeSpan.FromSeconds(lease.RemainingTtl > 0 ? lease.RemainingTtl : lease.Ttl));
+            LeaseState[] leases = LargeAllocation.Array<LeaseState>(_leases.Count);
+            TimeSpan[] expiries = LargeAllocation.Array<TimeSpan>(_leases.Count);
+            foreach ((int index, LeaseState lease) in _leases.Values.Index())
+            {
+                leases[index] = lease;
+                expiries[index] = start + TimeSpan.FromSeconds(lease.RemainingTtl > 0 ? lease.RemainingTtl : lease.Ttl);
+            }
+
             Array.Sort(expiries, leases);
             for (int index = 0; index < leases.Length; index++)
             {
@@ -335,7 +342,7 @@ public sealed class Lessor : IKeyLeases
             }
 
             _expiries.Clear();
-            _expiries.EnsureCapacity(leases.Length);
+            LargeAllocation.Run(leases.Length, _expiries.EnsureCapacity);
             _expiries.EnqueueRange(leases.Select(lease => (lease.Id, lease.Expiry)));
         }
     }
@@ -399,8 +406,9 @@ public sealed class Lessor : IKeyLeases
             TimeSpan now = Now;
             return !_isPrimary
                 ? []
-                : [.. _leases.Values.Where(lease => lease.Ttl > atLeast.TotalSeconds && lease.Expiry > now)
-                    .Select(lease => (lease.Id, Math.Min(lease.Ttl, (long)Math.Ceiling((lease.Expiry - now).TotalSeconds))))];
+                : LargeAllocation.Run(_leases.Values.Where(lease => lease.Ttl > atLeast.TotalSeconds && lease.Expiry > now)
+                    .Select(lease => (lease.Id, Math.Min(lease.Ttl, (long)Math.Ceiling((lease.Expiry - now).TotalSeconds)))),
+                    Enumerable.ToArray);
         }
     }
 
@@ -479,10 +487,11 @@ public sealed class Lessor : IKeyLeases
     {
         if (_expiries.Count > (2 * _leases.Count) + ManyLeases)
         {
-            (long Id, TimeSpan Expiry)[] live = [.. _expiries.UnorderedItems.Where(item => _leases.ContainsKey(item.Element))];
+            (long Id, TimeSpan Expiry)[] live = LargeAllocation.Run(
+                _expiries.UnorderedItems.Where(item => _leases.ContainsKey(item.Element)), Enumerable.ToArray);
             _expiries.Clear();
             _expiries.EnqueueRange(live);
-            _expiries.TrimExcess();
+            LargeAllocation.Run(_expiries.TrimExcess);
         }
     }
 

@@ -57,7 +57,7 @@ internal sealed class PageChecksums
     {
         if (pages > _states.Length)
         {
-            var larger = new byte[pages + (pages / 8)];
+            var larger = LargeAllocation.Array<byte>(pages + (pages / 8));
             _states.CopyTo(larger, 0);
             Volatile.Write(ref _states, larger);
         }

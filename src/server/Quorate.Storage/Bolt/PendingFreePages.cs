@@ -38,7 +38,9 @@ internal sealed class PendingFreePages(ulong opened, Func<ulong[]> openStates)
         {
             if (first + count > _written.Length)
             {
-                Array.Resize(ref _written, first + count + (first / 4));
+                uint[] larger = LargeAllocation.Array<uint>(first + count + (first / 4));
+                _written.CopyTo(larger, 0);
+                _written = larger;
             }
 
             _written.AsSpan(first, count).Fill(uint.CreateSaturating(transaction - opened));
