@@ -161,6 +161,14 @@ public sealed class EtcdTestCluster : IAsyncDisposable
             throw new TimeoutException("the cluster does not revoke its expired leases");
         }
 
+        // A lease ends a moment before its keys do, so wait until its revocation has been applied completely.
+        foreach (EtcdServer leader in _members.Select(member => member.Server).OfType<EtcdServer>()
+            .Where(server => server.Member.IsLeader))
+        {
+            ulong committed = leader.Member.CommittedIndex;
+            await WaitAsync(() => leader.Member.AppliedIndex >= committed, s_callTimeout).ConfigureAwait(false);
+        }
+
         // Advances only to the next renewal of a lease, so that the member can answer it before the time goes further.
         void Step()
         {
