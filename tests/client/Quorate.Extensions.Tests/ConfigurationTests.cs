@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Primitives;
-using Quorate.Client.Tests;
 
 namespace Quorate.Extensions.Tests;
 

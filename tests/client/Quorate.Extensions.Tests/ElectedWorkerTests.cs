@@ -2,7 +2,6 @@ using System.Threading.Channels;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using Quorate.Client.Tests;
 using Quorate.Extensions.Hosting;
 
 namespace Quorate.Extensions.Tests;

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Configuration;
-using Quorate.Client.Tests;
 
 namespace Quorate.Extensions.Tests;
 

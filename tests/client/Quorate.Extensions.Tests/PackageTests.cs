@@ -1,5 +1,4 @@
 using System.Text.Json;
-using Quorate.Client.Tests;
 
 namespace Quorate.Extensions.Tests;
 

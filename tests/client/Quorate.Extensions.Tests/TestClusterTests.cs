@@ -1,5 +1,3 @@
-using Quorate.Client.Tests;
-
 namespace Quorate.Extensions.Tests;
 
 public sealed class TestClusterTests

@@ -2,7 +2,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Orleans.Configuration;
 using Orleans.TestingHost;
-using Quorate.Client.Tests;
 
 namespace Quorate.Orleans.Clustering.Tests;
 

@@ -1,6 +1,5 @@
 using System.Net;
 using Quorate.Client;
-using Quorate.Client.Tests;
 using Quorate.Etcdctl.Browser;
 using Quorate.Protocol;
 using Quorate.WebConsole;

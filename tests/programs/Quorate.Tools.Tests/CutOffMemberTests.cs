@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using Grpc.Core;
-using Quorate.Client.Tests;
 using Quorate.Protocol;
 using Quorate.Protocol.Elections;
 using Quorate.Protocol.KeyValues;

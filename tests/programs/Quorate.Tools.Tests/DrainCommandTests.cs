@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Quorate.Client.Tests;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Outcome = Quorate.Protocol.Verdicts.DrainResponse.Types.Outcome;

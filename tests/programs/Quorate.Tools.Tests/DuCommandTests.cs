@@ -1,7 +1,6 @@
 using System.Text.Json.Nodes;
 using Google.Protobuf;
 using Grpc.Core;
-using Quorate.Client.Tests;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 using Quorate.Protocol.SpaceUse;

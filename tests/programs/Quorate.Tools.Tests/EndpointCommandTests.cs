@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using Grpc.Core;
-using Quorate.Client.Tests;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Google.Protobuf;
 using Grpc.Core;
-using Quorate.Client.Tests;
 using Quorate.Protocol;
 using Quorate.Protocol.Observing;
 

@@ -5,7 +5,6 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
 using Quorate.Backup.Capture;
 using Quorate.Client;
-using Quorate.Client.Tests;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 

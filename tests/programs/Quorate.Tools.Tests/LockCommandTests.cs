@@ -1,6 +1,5 @@
 using System.Collections.Concurrent;
 using Grpc.Core;
-using Quorate.Client.Tests;
 using Quorate.Etcdctl;
 using Quorate.Protocol;
 using Quorate.Protocol.Locks;

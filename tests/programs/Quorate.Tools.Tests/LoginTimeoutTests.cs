@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Quorate.Client.Tests;
 using Quorate.CommandLine;
 using Quorate.Etcdctl;
 using Quorate.Protocol;

@@ -1,6 +1,5 @@
 using System.Text;
 using Grpc.Core;
-using Quorate.Client.Tests;
 using Quorate.Etcdctl;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol;

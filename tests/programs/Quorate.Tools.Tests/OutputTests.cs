@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Quorate.Client.Tests;
 using Quorate.Protocol;
 
 namespace Quorate.Tools.Tests;

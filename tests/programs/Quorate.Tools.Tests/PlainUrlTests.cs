@@ -1,7 +1,6 @@
 using System.Net;
 using Quorate.Client;
 using Quorate.Client.Connections;
-using Quorate.Client.Tests;
 using Quorate.Etcdctl.Browser;
 using Quorate.Testing;
 

@@ -1,7 +1,6 @@
 using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Client;
-using Quorate.Client.Tests;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Protocol;

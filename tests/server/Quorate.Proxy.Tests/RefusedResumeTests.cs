@@ -1,7 +1,6 @@
 using System.Threading.Channels;
 using Grpc.Core;
 using Quorate.Client;
-using Quorate.Client.Tests;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Proxy.Metrics;

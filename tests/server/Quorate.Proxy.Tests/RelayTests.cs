@@ -7,7 +7,6 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Client;
-using Quorate.Client.Tests;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Http.Http2;

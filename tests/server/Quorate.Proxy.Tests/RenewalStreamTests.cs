@@ -1,7 +1,6 @@
 using Grpc.Core;
 using Grpc.Core.Interceptors;
 using Quorate.Client;
-using Quorate.Client.Tests;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
 using Quorate.Proxy.Leases;

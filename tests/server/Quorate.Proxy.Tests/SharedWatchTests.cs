@@ -3,7 +3,6 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Client;
-using Quorate.Client.Tests;
 using Quorate.Client.Watching;
 using Quorate.Fairness;
 using Quorate.Protocol;

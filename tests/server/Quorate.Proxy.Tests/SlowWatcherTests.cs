@@ -2,7 +2,6 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Client;
-using Quorate.Client.Tests;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Protocol;

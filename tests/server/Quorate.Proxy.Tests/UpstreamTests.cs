@@ -1,6 +1,5 @@
 using Grpc.Core;
 using Quorate.Client;
-using Quorate.Client.Tests;
 using Quorate.Fairness;
 using Quorate.Protocol.Elections;
 using Quorate.Proxy.Api;

@@ -1,3 +1,5 @@
+using Quorate.Tests.Support.Documents;
+
 namespace Quorate.Extensions.Tests.Documents;
 
 public sealed class DocumentTests
@@ -22,5 +24,12 @@ public sealed class DocumentTests
     [InlineData("src/client/Quorate.Extensions.ServiceDiscovery/README.md")]
     [InlineData("src/server/Quorate.Server/README.md")]
     [InlineData("src/client/Quorate.Testing/README.md")]
-    public Task The_code_blocks_of_a_documentation_page_compile_and_run(string page) => Document.RunAsync(page);
+    public async Task The_code_blocks_of_a_documentation_page_compile_and_run(string page)
+    {
+        foreach (string block in Document.BlocksOf(page))
+        {
+            await using EtcdTestCluster cluster = await EtcdTestCluster.StartAsync();
+            await Document.RunAsync(block, cluster.Client);
+        }
+    }
 }

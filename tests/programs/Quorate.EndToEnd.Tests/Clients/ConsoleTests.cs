@@ -2,7 +2,6 @@ using System.Net;
 using Google.Protobuf;
 using Quorate.EndToEnd.Tests.Processes;
 using Quorate.Protocol;
-using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.Clients;
 

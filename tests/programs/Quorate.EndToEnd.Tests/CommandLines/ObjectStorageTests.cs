@@ -1,7 +1,6 @@
 using Amazon.Runtime;
 using Amazon.S3.Model;
 using Quorate.Backup.Stores;
-using Quorate.Backup.Tests.Stores;
 using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;

@@ -1,6 +1,5 @@
 using System.Net;
 using Quorate.EndToEnd.Tests.Processes;
-using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
 

@@ -1,6 +1,5 @@
 using Quorate.EndToEnd.Tests.Hosts;
 using Quorate.EndToEnd.Tests.Processes;
-using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.Operations;
 

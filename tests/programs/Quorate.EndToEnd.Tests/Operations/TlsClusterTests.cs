@@ -2,7 +2,6 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.EndToEnd.Tests.Processes;
-using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.Operations;
 

@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using Amazon.Runtime;
 using Quorate.Backup.Stores;
-using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 

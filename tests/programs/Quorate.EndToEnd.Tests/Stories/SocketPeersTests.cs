@@ -1,5 +1,4 @@
 using Quorate.EndToEnd.Tests.Processes;
-using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.Stories;
 

@@ -4,7 +4,6 @@ using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.EndToEnd.Tests.Processes;
 using Quorate.Protocol;
-using Quorate.Server.Tests.Security;
 
 namespace Quorate.EndToEnd.Tests.Stress;
 

@@ -1,5 +1,4 @@
 using Quorate.Replication.Joining;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 

@@ -2,7 +2,6 @@ using Quorate.Raft;
 using Quorate.Replication.Joining;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Storage.Files;

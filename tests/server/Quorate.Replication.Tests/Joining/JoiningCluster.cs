@@ -3,7 +3,6 @@ using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Joining;
 using Quorate.Replication.Restarting;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Replication;
 using Member = Quorate.Server.Replication.Member;
 

@@ -1,4 +1,3 @@
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Joining;

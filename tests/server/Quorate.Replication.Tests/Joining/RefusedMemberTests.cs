@@ -1,6 +1,5 @@
 using Quorate.Replication.Joining;
 using Quorate.Replication.Running;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 using static Quorate.Replication.Tests.Joining.VirtualRestore;

@@ -1,6 +1,5 @@
 using System.Text;
 using Quorate.Mvcc.Backing;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;

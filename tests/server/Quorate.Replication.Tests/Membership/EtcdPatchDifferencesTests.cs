@@ -1,5 +1,4 @@
 using Quorate.Replication.Membership;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Tests.Membership;

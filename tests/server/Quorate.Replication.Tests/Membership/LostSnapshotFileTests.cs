@@ -1,7 +1,6 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Raft;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Storage.Files;

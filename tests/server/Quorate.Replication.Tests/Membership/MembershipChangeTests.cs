@@ -1,5 +1,4 @@
 using Quorate.Protocol;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;

@@ -3,7 +3,6 @@ using Quorate.Raft;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Storage.Schema;

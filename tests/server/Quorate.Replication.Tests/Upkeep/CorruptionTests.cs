@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using Quorate.Protocol;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Operations.Corruption;
 using Quorate.Server.Replication;
 

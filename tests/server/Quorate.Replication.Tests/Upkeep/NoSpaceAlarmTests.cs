@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using Quorate.Protocol;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Files;

@@ -2,7 +2,6 @@ using Google.Protobuf;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Raft;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Upkeep;

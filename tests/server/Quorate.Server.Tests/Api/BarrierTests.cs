@@ -4,7 +4,6 @@ using Quorate.Protocol.Authentication;
 using Quorate.Protocol.Elections;
 using Quorate.Protocol.Locks;
 using Quorate.Raft;
-using Quorate.Replication.Tests.Members;
 using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;

@@ -2,7 +2,6 @@ using Google.Protobuf;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
 using Quorate.Protocol.Locks;
-using Quorate.Replication.Tests.Members;
 using static Quorate.Server.Tests.Api.Calls;
 using Access = Quorate.Protocol.Authentication.Permission.Types.Type;
 

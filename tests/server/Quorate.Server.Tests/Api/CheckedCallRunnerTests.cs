@@ -5,7 +5,6 @@ using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.Elections;
 using Quorate.Protocol.Locks;
-using Quorate.Replication.Tests.Members;
 using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;

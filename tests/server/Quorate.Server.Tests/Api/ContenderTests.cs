@@ -7,7 +7,6 @@ using Quorate.Protocol.Elections;
 using Quorate.Protocol.KeyValues;
 using Quorate.Protocol.Locks;
 using Quorate.Raft;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Locking;
 using Quorate.Server.Api.Services;

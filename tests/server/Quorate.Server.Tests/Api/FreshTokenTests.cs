@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using Quorate.Protocol;
-using Quorate.Replication.Tests.Members;
 using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;

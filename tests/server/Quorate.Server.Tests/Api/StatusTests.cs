@@ -1,5 +1,4 @@
 using Quorate.Protocol;
-using Quorate.Replication.Tests.Members;
 
 namespace Quorate.Server.Tests.Api;
 

@@ -1,7 +1,6 @@
 using System.Text.Json;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Gateway;
 using Quorate.Server.Api.Services;

@@ -1,5 +1,4 @@
 using System.Text.Json;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Browser;
 
 namespace Quorate.Server.Tests.Browser;

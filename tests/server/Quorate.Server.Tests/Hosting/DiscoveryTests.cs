@@ -1,5 +1,4 @@
 using Quorate.Client;
-using Quorate.Client.Tests;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Discovery;
 using Quorate.Server.Tests.Security;

@@ -1,4 +1,3 @@
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Operations;
 
 namespace Quorate.Server.Tests.Operations;

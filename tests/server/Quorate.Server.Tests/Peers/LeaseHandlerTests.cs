@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
 using Quorate.Protocol;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Peers;
 
 namespace Quorate.Server.Tests.Peers;

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Http;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Peers;
 using Quorate.Server.Tests.Security;
 using Quorate.Transport;

@@ -2,7 +2,6 @@ using System.IO.Pipelines;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
 using Quorate.Protocol;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Peers;
 using Quorate.Server.Replication;
 using Member = Quorate.Server.Replication.Member;

@@ -1,6 +1,5 @@
 using Microsoft.AspNetCore.Http;
 using Quorate.Raft;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Peers;
 using Quorate.Server.Replication;
 

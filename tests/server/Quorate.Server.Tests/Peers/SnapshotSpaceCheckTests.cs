@@ -2,7 +2,6 @@ using System.Text;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Raft;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Peers;
 
 namespace Quorate.Server.Tests.Peers;

@@ -1,5 +1,4 @@
 using Quorate.Protocol;
-using Quorate.Replication.Tests.Members;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Tenants;
 using static Quorate.Server.Tests.Api.Calls;

@@ -1,6 +1,6 @@
 using Quorate.Backup.Stores;
 
-namespace Quorate.Backup.Tests.Stores;
+namespace Quorate.Tests.Support;
 
 /// <summary>Checks the behaviour that every backup store must have, wherever it keeps its files.</summary>
 internal static class StoreContract

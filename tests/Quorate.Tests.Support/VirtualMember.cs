@@ -9,7 +9,7 @@ using Quorate.Simulation.Disks;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Wal;
 
-namespace Quorate.Replication.Tests.Members;
+namespace Quorate.Tests.Support;
 
 /// <summary>A machine of a <see cref="VirtualCluster"/>. It has a disk and a network connection, and may run a member.</summary>
 public sealed class VirtualMember(VirtualCluster cluster, string name, int number) : IPeerTransport

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 
-namespace Quorate.Client.Tests;
+namespace Quorate.Tests.Support;
 
 /// <summary>Collects all log messages of level Information or higher.</summary>
 internal sealed class RecordingLogs : ILoggerFactory, ILogger

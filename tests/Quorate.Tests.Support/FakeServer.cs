@@ -6,7 +6,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 
-namespace Quorate.Client.Tests;
+namespace Quorate.Tests.Support;
 
 /// <summary>A gRPC server with services that a test defines. It listens on a <see cref="LocalSocket"/>.</summary>
 public sealed class FakeServer : IAsyncDisposable

@@ -2,7 +2,7 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 
-namespace Quorate.Server.Tests.Security;
+namespace Quorate.Tests.Support;
 
 /// <summary>A certificate authority for one test. It writes the certificates that it signs to files.</summary>
 public sealed class TestAuthority : IDisposable

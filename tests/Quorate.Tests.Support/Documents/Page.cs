@@ -1,7 +1,8 @@
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Hosting;
+using Quorate.Client;
 
-namespace Quorate.Extensions.Tests.Documents;
+namespace Quorate.Tests.Support.Documents;
 
 /// <summary>
 /// The variables that code blocks in the documentation use without declaring them. A block may declare its own variable with the
@@ -11,7 +12,7 @@ public static class Page
 {
     private static readonly AsyncLocal<BlockContext?> s_current = new();
 
-    public static EtcdClient client => Current.Cluster.Client;
+    public static EtcdClient client => Current.Client;
 
     public static HostApplicationBuilder builder => Current.Builder;
 
@@ -25,20 +26,20 @@ public static class Page
     /// </summary>
     /// <param name="run">Runs the code. Its argument is a client URL of the cluster.</param>
     /// <param name="configure">Prepares the host; null if there is nothing to prepare.</param>
-    internal static async Task RunAsync(Func<string, Task> run, Action<HostApplicationBuilder>? configure)
+    internal static async Task RunAsync(EtcdClient etcd, Func<string, Task> run, Action<HostApplicationBuilder>? configure)
     {
-        await using EtcdTestCluster cluster = await EtcdTestCluster.StartAsync();
+        string endpoint = etcd.Options.Endpoints[0];
         HostApplicationBuilder host = Host.CreateEmptyApplicationBuilder(null);
         using ConfigurationManager settings = host.Configuration;
-        host.Configuration.AddInMemoryCollection([new("ConnectionStrings:etcd", cluster.Endpoints[0])]);
-        host.Configuration.AddInMemoryCollection([new("ConnectionStrings:orders", cluster.Endpoints[0])]);
+        host.Configuration.AddInMemoryCollection([new("ConnectionStrings:etcd", endpoint)]);
+        host.Configuration.AddInMemoryCollection([new("ConnectionStrings:orders", endpoint)]);
         configure?.Invoke(host);
         int services = host.Services.Count;
         using var stop = new CancellationTokenSource(TimeSpan.FromSeconds(2));
-        s_current.Value = new BlockContext(cluster, host, stop);
+        s_current.Value = new BlockContext(etcd, host, stop);
         try
         {
-            await run(cluster.Endpoints[0]);
+            await run(endpoint);
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
@@ -54,5 +55,5 @@ public static class Page
         }
     }
 
-    private sealed record BlockContext(EtcdTestCluster Cluster, HostApplicationBuilder Builder, CancellationTokenSource Stop);
+    private sealed record BlockContext(EtcdClient Client, HostApplicationBuilder Builder, CancellationTokenSource Stop);
 }

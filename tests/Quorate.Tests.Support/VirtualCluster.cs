@@ -4,7 +4,7 @@ using Microsoft.Extensions.Time.Testing;
 using Quorate.Protocol;
 using Quorate.Raft;
 
-namespace Quorate.Replication.Tests.Members;
+namespace Quorate.Tests.Support;
 
 /// <summary>A cluster with simulated disks, network and time. All members run on the test's thread.</summary>
 public sealed class VirtualCluster

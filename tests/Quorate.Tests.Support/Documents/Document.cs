@@ -5,9 +5,9 @@ using Microsoft.CodeAnalysis;
 using Microsoft.CodeAnalysis.CSharp;
 using Microsoft.CodeAnalysis.CSharp.Syntax;
 using Microsoft.Extensions.Hosting;
-using Quorate.Client.Tests;
+using Quorate.Client;
 
-namespace Quorate.Extensions.Tests.Documents;
+namespace Quorate.Tests.Support.Documents;
 
 /// <summary>
 /// Compiles and runs the C# code blocks of a Markdown page. Each block either runs as a separate program or only declares types.
@@ -30,7 +30,7 @@ internal static partial class Document
         global using Quorate.Client;
         global using Quorate.Testing;
         global using Xunit;
-        global using static Quorate.Extensions.Tests.Documents.Page;
+        global using static Quorate.Tests.Support.Documents.Page;
         """;
 
     private static readonly Lazy<MetadataReference[]> s_references = new(() =>
@@ -38,19 +38,18 @@ internal static partial class Document
             .Select(path => MetadataReference.CreateFromFile(path))]);
 
     /// <param name="page">The path of the Markdown file in the repository.</param>
-    /// <param name="configure">
-    /// Configures the .NET host builder that the code blocks use; null if they need no configuration.
-    /// </param>
-    public static async Task RunAsync(string page, Action<HostApplicationBuilder>? configure = null)
+    public static string[] BlocksOf(string page)
     {
-        string text = await File.ReadAllTextAsync(Path.Combine(PublicApi.Repository(), page));
+        string text = File.ReadAllText(Path.Combine(PublicApi.Repository(), page));
         string[] blocks = [.. Block().Matches(text).Select(match => PeerHost().Replace(match.Groups[1].Value, "127.0.0.1:1"))];
         Assert.NotEmpty(blocks);
-        foreach (string block in blocks)
-        {
-            await Page.RunAsync(endpoint => RunBlockAsync(Endpoint().Replace(block, endpoint["http://".Length..])), configure);
-        }
+        return blocks;
     }
+
+    /// <param name="etcd">The client of a new cluster.</param>
+    /// <param name="configure">Configures the .NET host builder that the block uses; null if it needs no configuration.</param>
+    public static Task RunAsync(string block, EtcdClient etcd, Action<HostApplicationBuilder>? configure = null) =>
+        Page.RunAsync(etcd, endpoint => RunBlockAsync(Endpoint().Replace(block, endpoint["http://".Length..])), configure);
 
     private static async Task RunBlockAsync(string code)
     {

@@ -1,6 +1,6 @@
 using Quorate.Backup.Stores;
 
-namespace Quorate.Backup.Tests.Stores;
+namespace Quorate.Tests.Support;
 
 /// <summary>Helpers that read and write whole files of a backup store.</summary>
 internal static class StoreExtensions

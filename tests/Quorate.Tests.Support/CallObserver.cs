@@ -1,7 +1,7 @@
 using Grpc.Core;
 using Grpc.Core.Interceptors;
 
-namespace Quorate.Client.Tests;
+namespace Quorate.Tests.Support;
 
 /// <summary>Reports the method of each call that a client starts, and its request unless it is a stream.</summary>
 internal sealed class CallObserver(Action<string, object?> started) : Interceptor

@@ -1,7 +1,7 @@
 using Grpc.Core;
 using Quorate.Protocol.Health;
 
-namespace Quorate.Client.Tests;
+namespace Quorate.Tests.Support;
 
 /// <summary>The health service of a fake member that can lose its leader.</summary>
 internal sealed class LeaderHealth(Func<bool> hasLeader) : Health.HealthBase

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 
-namespace Quorate.Tests.Systems;
+namespace Quorate.Tests.Support;
 
 /// <summary>
 /// Provides addresses for test servers. These are Unix sockets, which need no port. On Windows they are loopback ports chosen by

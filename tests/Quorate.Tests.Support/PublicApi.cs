@@ -1,6 +1,6 @@
 using PublicApiGenerator;
 
-namespace Quorate.Client.Tests;
+namespace Quorate.Tests.Support;
 
 /// <summary>Lists the public types and members of a package as text.</summary>
 internal static class PublicApi

@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using DnsClient;
 
-namespace Quorate.Client.Tests;
+namespace Quorate.Tests.Support;
 
 /// <summary>
 /// A DNS server that answers queries for SRV records (RFC 1035 §4, RFC 2782). It reports a name without records as nonexistent.

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 
-namespace Quorate.Client.Tests;
+namespace Quorate.Tests.Support;
 
 /// <summary>Forwards connections to a member. A test can cut them to simulate a network failure.</summary>
 public sealed class Relay : IAsyncDisposable
