@@ -15,9 +15,9 @@ internal static class LocalSocket
     /// Returns an address for a test server to bind to. On Windows its port is 0, so clients must use the LocalEndPoint of the
     /// bound socket.
     /// </summary>
-    public static EndPoint In(string directory, string name = "socket") => OperatingSystem.IsWindows()
+    public static EndPoint In(string directory) => OperatingSystem.IsWindows()
         ? new IPEndPoint(IPAddress.Loopback, 0)
-        : new UnixDomainSocketEndPoint(Path.Combine(directory, name));
+        : new UnixDomainSocketEndPoint(Path.Combine(directory, "socket"));
 
     public static Socket For(EndPoint place) => place is IPEndPoint
         ? new Socket(place.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true }

@@ -1,10 +1,12 @@
 using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Hosting;
-using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Hosting;
-using Microsoft.Extensions.Logging;
+using Quorate.Diagnostics.Supervision;
+using Quorate.Http.Hosting;
+using Quorate.Http.Listening;
+using Quorate.Http.Tls;
 using Quorate.Server.Api;
+using Quorate.Server.Hosting;
+using Quorate.Server.Logging;
 using Quorate.Server.Peers;
 using Quorate.Server.Replication;
 
@@ -51,23 +53,14 @@ public sealed class TestMember : IAsyncDisposable
         await member.Ready.WaitAsync(TimeSpan.FromSeconds(60));
         options.Metrics.Attach(member);
         var api = new EtcdApi(new ServiceContext(member, new ApiOptions()), options.Metrics);
-        WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
-        builder.Logging.ClearProviders();
-        ListenOptions? listener = null;
-        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(LocalSocket.In(directory), endpoint =>
-        {
-            listener = endpoint;
-            endpoint.Protocols = HttpProtocols.Http2;
-            api.TakeHttp2(endpoint);
-
-            // Closes a connection that would reach Kestrel's own HTTP/2, so that no test can pass against that.
-            endpoint.Use((ConnectionDelegate _) => _ => Task.CompletedTask);
-        }));
-        api.AddTo(builder.Services);
-        WebApplication application = builder.Build();
-        api.Map(application);
-        await application.StartAsync();
-        return new TestMember(directory, application, member) { Endpoint = LocalSocket.Format(listener!.EndPoint) };
+        using var sockets = new BoundSockets(reusesPort: false);
+        string url = LocalSocket.Format(LocalSocket.In(directory));
+        sockets.Bind([EtcdUrl.Parse(url)]);
+        url = sockets.DequeueChosenPorts() is [var chosen] ? chosen.Bound : url;
+        var noTls = new TlsAcceptor(new() { CertFile = "", KeyFile = "" }, "client", checksAddress: false, EtcdLog.Default);
+        WebApplication application = await new HttpListeners(sockets, Supervisor.Default, EtcdLog.Default).StartAsync(
+            [EtcdUrl.Parse(url)], ListenerKind.Client, noTls, built => api.Map(built), api.AddTo, api.TakeHttp2);
+        return new TestMember(directory, application, member) { Endpoint = url };
     }
 
     public async ValueTask DisposeAsync()

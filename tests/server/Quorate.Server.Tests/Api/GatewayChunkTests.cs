@@ -17,7 +17,7 @@ public sealed class GatewayChunkTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _server = await TestServer.StartAsync(api: new ApiOptions { Accounts = new(Budget) });
-        _connection = new StreamReader(_server.Connect("h1"), Encoding.Latin1);
+        _connection = new StreamReader(_server.Connect(), Encoding.Latin1);
     }
 
     public ValueTask DisposeAsync()

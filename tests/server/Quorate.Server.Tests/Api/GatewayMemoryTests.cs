@@ -147,7 +147,7 @@ public sealed class GatewayMemoryTests : IAsyncLifetime
 
     private async Task<Stream> StallAsync(int length, string headers)
     {
-        Stream connection = _server.Connect("h1");
+        Stream connection = _server.Connect();
         await connection.WriteAsync(Encoding.UTF8.GetBytes(
             $"POST /v3/kv/put HTTP/1.1\r\nHost: x\r\n{headers}Content-Length: {BodyLength}\r\n\r\n{Put(length)[..^2]}"));
         return connection;

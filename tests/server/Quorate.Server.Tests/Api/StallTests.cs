@@ -159,7 +159,7 @@ public sealed class StallTests
         files.Hang();
         try
         {
-            using var client = new Http2.FrameClient(server.Connect("h2"));
+            using var client = new Http2.FrameClient(server.Connect());
             var put = new PutRequest { Key = ByteString.CopyFromUtf8("k") };
             client.Call(1, "/etcdserverpb.KV/Put", put, ("grpc-timeout", "10m"));
             Assert.EndsWith("grpc-status: 4, grpc-message: context deadline exceeded", client.ReadToFields().Fields);

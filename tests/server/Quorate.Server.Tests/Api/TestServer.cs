@@ -1,39 +1,41 @@
+using System.Net;
 using System.Net.Sockets;
 using Grpc.Net.Client;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Hosting;
-using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Microsoft.Extensions.Logging;
+using Quorate.Diagnostics.Supervision;
+using Quorate.Http.Hosting;
+using Quorate.Http.Listening;
+using Quorate.Http.Tls;
 using Quorate.Protocol;
 using Quorate.Server.Api;
+using Quorate.Server.Hosting;
+using Quorate.Server.Logging;
 using Quorate.Server.Operations;
 using Quorate.Server.Peers;
 using Quorate.Server.Replication;
-using LogLevel = Quorate.Server.Logging.LogLevel;
 using RunningMember = Quorate.Server.Replication.Member;
 
 namespace Quorate.Server.Tests.Api;
 
-/// <summary>A single-member cluster that serves its API on Unix sockets in a temporary directory, so it needs no port.</summary>
+/// <summary>A single-member cluster that serves its API with the product's listener, on a <see cref="LocalSocket"/>.</summary>
 public sealed class TestServer : IAsyncDisposable
 {
     private readonly string _directory;
     private readonly WebApplication _application;
     private readonly RunningMember _member;
-    private readonly Dictionary<string, ListenOptions> _listeners;
+    private readonly EndPoint _place;
     private readonly SocketsHttpHandler _http1;
     private readonly SocketsHttpHandler _http2;
 
-    private TestServer(string directory, WebApplication application, RunningMember member,
-        Dictionary<string, ListenOptions> listeners)
+    private TestServer(string directory, WebApplication application, RunningMember member, EndPoint place)
     {
-        _listeners = listeners;
+        _place = place;
         _directory = directory;
         _application = application;
         _member = member;
-        _http2 = Handler("h2");
+        _http2 = Handler();
         Channel = ChannelWith(_http2, isOwner: false);
-        _http1 = Handler("h1");
+        _http1 = Handler();
         Http = new HttpClient(_http1) { BaseAddress = new Uri("http://localhost"), Timeout = TimeSpan.FromSeconds(60) };
         Keys = new KV.KVClient(Channel);
     }
@@ -100,26 +102,14 @@ public sealed class TestServer : IAsyncDisposable
         options.Metrics.Attach(member);
         var context = new ServiceContext(member, api ?? new ApiOptions());
         var services = new EtcdApi(context, options.Metrics);
-        WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
-        builder.Logging.ClearProviders();
-        Dictionary<string, ListenOptions> listeners = [];
-        builder.WebHost.ConfigureKestrel(kestrel =>
-        {
-            kestrel.Limits.MaxRequestBodySize = null;
-            kestrel.Listen(LocalSocket.In(directory, "h1"),
-                endpoint => (listeners["h1"] = endpoint).Protocols = HttpProtocols.Http1);
-            kestrel.Listen(LocalSocket.In(directory, "h2"), endpoint =>
-            {
-                listeners["h2"] = endpoint;
-                endpoint.Protocols = HttpProtocols.Http2;
-                services.TakeHttp2(endpoint);
-            });
-        });
-        services.AddTo(builder.Services);
-        WebApplication application = builder.Build();
-        services.Map(application);
-        await application.StartAsync();
-        var server = new TestServer(directory, application, member, listeners);
+        using var sockets = new BoundSockets(reusesPort: false);
+        string url = LocalSocket.Format(LocalSocket.In(directory));
+        sockets.Bind([EtcdUrl.Parse(url)]);
+        url = sockets.DequeueChosenPorts() is [var chosen] ? chosen.Bound : url;
+        var noTls = new TlsAcceptor(new() { CertFile = "", KeyFile = "" }, "client", checksAddress: false, EtcdLog.Default);
+        WebApplication application = await new HttpListeners(sockets, Supervisor.Default, EtcdLog.Default).StartAsync(
+            [EtcdUrl.Parse(url)], ListenerKind.Client, noTls, built => services.Map(built), services.AddTo, services.TakeHttp2);
+        var server = new TestServer(directory, application, member, LocalSocket.Parse(url));
         server.Lines = lines;
         server.Context = context;
         return server;
@@ -143,13 +133,13 @@ public sealed class TestServer : IAsyncDisposable
     public Task StopMemberAsync() => _member.StopAsync();
 
     /// <summary>Opens a gRPC channel with its own connection.</summary>
-    public GrpcChannel OpenChannel() => ChannelWith(Handler("h2"), isOwner: true);
+    public GrpcChannel OpenChannel() => ChannelWith(Handler(), isOwner: true);
 
-    /// <summary>Opens a raw connection to the socket "h1" (HTTP/1.1) or "h2" (HTTP/2).</summary>
-    public Stream Connect(string socket)
+    /// <summary>Opens a raw connection. Its first bytes select HTTP/1.1 or HTTP/2.</summary>
+    public Stream Connect()
     {
-        Socket connection = LocalSocket.For(_listeners[socket].EndPoint);
-        connection.Connect(_listeners[socket].EndPoint);
+        Socket connection = LocalSocket.For(_place);
+        connection.Connect(_place);
         return new NetworkStream(connection, ownsSocket: true);
     }
 
@@ -162,13 +152,13 @@ public sealed class TestServer : IAsyncDisposable
             MaxSendMessageSize = null,
         });
 
-    private SocketsHttpHandler Handler(string socket) => new()
+    private SocketsHttpHandler Handler() => new()
     {
         EnableMultipleHttp2Connections = true,
         ConnectCallback = async (_, cancellation) =>
         {
-            Socket connection = LocalSocket.For(_listeners[socket].EndPoint);
-            await connection.ConnectAsync(_listeners[socket].EndPoint, cancellation);
+            Socket connection = LocalSocket.For(_place);
+            await connection.ConnectAsync(_place, cancellation);
             return new NetworkStream(connection, ownsSocket: true);
         },
     };

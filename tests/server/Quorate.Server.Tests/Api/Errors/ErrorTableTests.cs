@@ -223,7 +223,7 @@ public sealed class ErrorTableTests
     public async Task The_server_rejects_a_request_whose_client_api_version_header_is_not_UTF8()
     {
         await using TestServer server = await TestServer.StartAsync();
-        using var client = new FrameClient(server.Connect("h2"));
+        using var client = new FrameClient(server.Connect());
         client.Call(1, "/etcdserverpb.KV/Range", new RangeRequest { Key = Bytes("a") }, ("client-api-version", "3.\u00ff"));
         const string Text = "etcdserver: invalid client api version";
         Assert.Contains($"grpc-status: 3, grpc-message: {Text}", client.ReadToFields().Fields);

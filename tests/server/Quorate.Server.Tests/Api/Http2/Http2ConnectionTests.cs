@@ -196,7 +196,7 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
         [0x83, 0x86, 0x04, (byte)path.Length, .. System.Text.Encoding.ASCII.GetBytes(path), 0x0f, 0x10, 16,
             .. "application/grpc"u8];
 
-    private FrameClient Connect(params (ushort Key, uint Value)[] settings) => new(running.Server.Connect("h2"), settings);
+    private FrameClient Connect(params (ushort Key, uint Value)[] settings) => new(running.Server.Connect(), settings);
 
     public sealed class Running : IAsyncLifetime
     {
