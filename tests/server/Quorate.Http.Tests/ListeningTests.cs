@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.NetworkInformation;
 using System.Net.Sockets;
 using System.Text;
 using Quorate.Http.Http2;
@@ -29,8 +30,8 @@ public sealed class ListeningTests
         sockets.Bind([EtcdUrl.Parse(url)]);
         using Socket listener = sockets.Detach(BoundSockets.PlaceOf(EtcdUrl.Parse(sockets.DequeueChosenPorts().Single().Bound)));
         int port = ((IPEndPoint)listener.LocalEndPoint!).Port;
-        foreach (IPAddress address in Socket.OSSupportsIPv6 ? (IPAddress[])[IPAddress.Loopback, IPAddress.IPv6Loopback]
-            : [IPAddress.Loopback])
+        IPAddress[] addresses = HasIPv6Loopback() ? [IPAddress.Loopback, IPAddress.IPv6Loopback] : [IPAddress.Loopback];
+        foreach (IPAddress address in addresses)
         {
             using var client = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
             await client.ConnectAsync(address, port, TestContext.Current.CancellationToken);
@@ -51,4 +52,8 @@ public sealed class ListeningTests
         static (int, TimeSpan, TimeSpan) Of(Http2Limits limits) =>
             (limits.MaxStreams, limits.KeepAliveInterval, limits.KeepAliveTimeout);
     }
+
+    /// <summary>Where sysctl has switched IPv6 off, its sockets can still be created, but no interface has an address.</summary>
+    private static bool HasIPv6Loopback() => Socket.OSSupportsIPv6 && NetworkInterface.GetAllNetworkInterfaces()
+        .SelectMany(each => each.GetIPProperties().UnicastAddresses).Any(each => each.Address.Equals(IPAddress.IPv6Loopback));
 }
