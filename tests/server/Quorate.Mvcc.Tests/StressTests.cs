@@ -17,9 +17,10 @@ public sealed class StressTests : IDisposable
     private const int Keys = 200;
     private const int Readers = 3;
     private const int Watchers = 4;
+    private const int MinRounds = 300;
 
     private static readonly TimeSpan s_time =
-        TimeSpan.FromSeconds(int.Parse(Environment.GetEnvironmentVariable("QUORATE_STRESS_SECONDS") ?? "3"));
+        TimeSpan.FromSeconds(int.Parse(Environment.GetEnvironmentVariable("QUORATE_STRESS_SECONDS") ?? "0"));
     private static readonly int s_seed = int.Parse(Environment.GetEnvironmentVariable("QUORATE_FIRST_SEED") ?? "1");
 
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-stress").FullName;
@@ -35,6 +36,7 @@ public sealed class StressTests : IDisposable
     private long _events;
     private long _replacements;
     private long _compactions;
+    private long _defragmentations;
     private long _cancelled;
 
     public StressTests()
@@ -44,6 +46,10 @@ public sealed class StressTests : IDisposable
         _ahead.Leases.Grant(1, 60);
         _store.Leases.Grant(1, 60);
     }
+
+    /// <summary>Whether each kind of work has happened. The writes go on until it has, however slow the machine is.</summary>
+    private bool HasCoveredAll => _replacements > 0 && _compactions > 0 && Volatile.Read(ref _defragmentations) > 0
+        && Volatile.Read(ref _reads) > 0 && Volatile.Read(ref _events) > 0;
 
     public void Dispose()
     {
@@ -79,7 +85,6 @@ public sealed class StressTests : IDisposable
             $"revision {_store.Keyspace.Revision}, {_replacements} replacements, {_compactions} compactions, "
             + $"{_reads} reads, {_events} events, {_cancelled} watches cancelled by compaction");
         Assert.All(watchers, watcher => Assert.Equal(_store.Keyspace.Revision + 1, watcher.Result));
-        Assert.True(_replacements > 0 && _compactions > 0 && _reads > 0 && _events > 0);
     }
 
     private static Task Run(Action work) =>
@@ -93,8 +98,10 @@ public sealed class StressTests : IDisposable
     {
         var requests = new Queue<TxnRequest>();
         long start = Stopwatch.GetTimestamp();
-        while (Stopwatch.GetElapsedTime(start) < s_time && !others.Any(task => task.IsFaulted))
+        for (int round = 0; (round < MinRounds || !HasCoveredAll || Stopwatch.GetElapsedTime(start) < s_time)
+            && !others.Any(task => task.IsFaulted); round++)
         {
+            Assert.True(HasCoveredAll || round < 100 * MinRounds, $"only {_reads} reads and {_events} events in {round} rounds");
             for (int count = random.Next(1, 50); count > 0; count--)
             {
                 requests.Enqueue(RandomRequest(random));
@@ -178,6 +185,7 @@ public sealed class StressTests : IDisposable
             if (round % 50 == 0)
             {
                 _store.Backend.Defragment();
+                Interlocked.Increment(ref _defragmentations);
             }
 
             Thread.Sleep(1);
