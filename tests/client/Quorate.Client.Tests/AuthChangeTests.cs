@@ -14,7 +14,7 @@ public sealed class AuthChangeTests
     {
         var keys = new Keys(refusals: 10);
         await using FakeServer server = await FakeServer.StartAsync(keys);
-        await using var client = new EtcdClient(new EtcdClientOptions { Endpoints = [server.Endpoint], CallTimeout = null });
+        await using var client = new EtcdClient(Patient.Options with { Endpoints = [server.Endpoint], CallTimeout = null });
 
         await client.PutAsync("k", "v");
 
@@ -31,7 +31,7 @@ public sealed class AuthChangeTests
     {
         var keys = new Keys(refusals: int.MaxValue);
         await using FakeServer server = await FakeServer.StartAsync(keys);
-        await using var client = new EtcdClient(new EtcdClientOptions
+        await using var client = new EtcdClient(Patient.Options with
         {
             Endpoints = [server.Endpoint],
             CallTimeout = null,

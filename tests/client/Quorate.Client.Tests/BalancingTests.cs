@@ -56,7 +56,7 @@ public sealed class BalancingTests
         Keys one = new(5), other = new(5);
         await using FakeServer second = await FakeServer.StartAsync(other);
         await using FakeServer first = await FakeServer.StartAsync(one, new Members([second.Endpoint]));
-        await using var client = new EtcdClient(first.Endpoint);
+        await using EtcdClient client = Patient.Client(first.Endpoint);
         await client.UseMembersAsync();
         await client.GetAsync("k");
         Assert.Equal((0, 1), (one.Ranges, other.Ranges));

@@ -115,7 +115,7 @@ public sealed class FailoverTests
     public async Task A_timed_out_put_sets_MayHaveHappened_only_if_it_was_sent()
     {
         await using FakeServer server = await FakeServer.StartAsync(new SlowKeys());
-        await using var sent = new EtcdClient(new EtcdClientOptions
+        await using var sent = new EtcdClient(Patient.Options with
         {
             Endpoints = [server.Endpoint],
             CallTimeout = TimeSpan.FromSeconds(2)

@@ -16,7 +16,7 @@ public sealed class LeaseKeeperTests
         var leases = new Leases();
         await using FakeServer server = await FakeServer.StartAsync(leases);
         var time = new FakeTimeProvider();
-        await using var client = new EtcdClient(new EtcdClientOptions { Endpoints = [server.Endpoint], TimeProvider = time });
+        await using var client = new EtcdClient(Patient.Options with { Endpoints = [server.Endpoint], TimeProvider = time });
         EtcdSession[] sessions = await Task.WhenAll(Enumerable.Range(0, 20).Select(_ => client.OpenSessionAsync(s_ttl)));
         time.Advance(s_ttl / 2);
 
@@ -38,7 +38,7 @@ public sealed class LeaseKeeperTests
     {
         await using FakeServer server = await FakeServer.StartAsync(new Leases());
         var time = new FakeTimeProvider();
-        await using var client = new EtcdClient(new EtcdClientOptions { Endpoints = [server.Endpoint], TimeProvider = time });
+        await using var client = new EtcdClient(Patient.Options with { Endpoints = [server.Endpoint], TimeProvider = time });
         await using EtcdSession session = await client.OpenSessionAsync(TimeSpan.FromSeconds(60));
         Assert.Equal(TimeSpan.FromSeconds(10), client.Connection.Leases.UntilRenewal);
     }
@@ -62,7 +62,7 @@ public sealed class LeaseKeeperTests
     public async Task A_session_is_lost_when_no_keep_alive_is_answered_within_its_TTL()
     {
         await using FakeServer server = await FakeServer.StartAsync(new Leases { IsSilent = true });
-        await using var client = new EtcdClient(server.Endpoint);
+        await using EtcdClient client = Patient.Client(server.Endpoint);
         await using EtcdSession session = await client.OpenSessionAsync(s_ttl);
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() =>
             Task.Delay(TimeSpan.FromSeconds(60), session.Lost));
@@ -74,7 +74,7 @@ public sealed class LeaseKeeperTests
         var time = new FakeTimeProvider();
         using var log = new RecordingLogs { IsBroken = true };
         await using FakeServer server = await FakeServer.StartAsync(new Leases { IsSilent = true });
-        await using var client = new EtcdClient(new EtcdClientOptions
+        await using var client = new EtcdClient(Patient.Options with
         {
             Endpoints = [server.Endpoint],
             LoggerFactory = log,
@@ -92,7 +92,7 @@ public sealed class LeaseKeeperTests
         await using var relay = new Relay(member.Endpoint);
         var time = new TimeWithoutTimers();
         await using var client =
-            new EtcdClient(new EtcdClientOptions { Endpoints = [relay.Endpoint], TimeProvider = time, CallTimeout = null });
+            new EtcdClient(Patient.Options with { Endpoints = [relay.Endpoint], TimeProvider = time, CallTimeout = null });
         EtcdLock held = await client.LockAsync("build", TimeSpan.FromSeconds(1000));
         CancellationToken lost = held.Lost;
         relay.Cut();

@@ -212,7 +212,10 @@ public sealed class LockTests : MemberTests
         var time = new FakeTimeProvider();
         TimeSpan ttl = TimeSpan.FromHours(1);
         await using var relay = new Relay(Server.Endpoint);
-        await using var relayed = new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint], TimeProvider = time });
+
+        // Disposing the session waits out the call timeout in real time, but only a few seconds if there is none.
+        await using var relayed =
+            new EtcdClient(Etcd.Options with { Endpoints = [relay.Endpoint], TimeProvider = time, CallTimeout = null });
         EtcdSession session = await relayed.OpenSessionAsync(ttl);
         await session.LockAsync("shared");
         relay.Cut();

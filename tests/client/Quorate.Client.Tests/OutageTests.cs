@@ -62,7 +62,7 @@ public sealed class OutageTests
     {
         var leases = new Leaderless(refusals: 4);
         await using FakeServer server = await FakeServer.StartAsync(leases);
-        await using var client = new EtcdClient(server.Endpoint);
+        await using EtcdClient client = Patient.Client(server.Endpoint);
         EtcdSession session = await client.OpenSessionAsync();
         await session.DisposeAsync();
         Assert.True(leases.IsRevoked);
@@ -76,7 +76,7 @@ public sealed class OutageTests
         await using TestMember member = await TestMember.StartAsync();
         await using var relay = new Relay(member.Endpoint);
         using var log = new RecordingLogs();
-        await using var client = new EtcdClient(new EtcdClientOptions { Endpoints = [relay.Endpoint], LoggerFactory = log });
+        await using var client = new EtcdClient(Patient.Options with { Endpoints = [relay.Endpoint], LoggerFactory = log });
         await using EtcdSession session = await client.OpenSessionAsync();
         await using EtcdCache cache = await client.OpenCacheAsync("k");
         relay.Cut();

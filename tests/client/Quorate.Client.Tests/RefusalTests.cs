@@ -21,7 +21,7 @@ public sealed class RefusalTests
         StatusCode code, string text)
     {
         await using FakeServer server = await FakeServer.StartAsync(new Keys(new Status(code, text)), new FakeLeases());
-        await using var client = new EtcdClient(new EtcdClientOptions { Endpoints = [server.Endpoint], CallTimeout = null });
+        await using var client = new EtcdClient(Patient.Options with { Endpoints = [server.Endpoint], CallTimeout = null });
         await using EtcdSession session = await client.OpenSessionAsync(TimeSpan.FromHours(1));
         Assert.Equal(text, (await Assert.ThrowsAsync<EtcdException>(() => session.LockAsync("build"))).Message);
         Assert.Empty(session.Lease.RetiredKeys);
@@ -33,7 +33,7 @@ public sealed class RefusalTests
         var keys = new Keys(new Status(StatusCode.Unavailable, EtcdErrors.NoLeader.Message));
         await using FakeServer server = await FakeServer.StartAsync(keys, new FakeLeases());
         using var log = new RecordingLogs();
-        await using var client = new EtcdClient(new EtcdClientOptions { Endpoints = [server.Endpoint], LoggerFactory = log });
+        await using var client = new EtcdClient(Patient.Options with { Endpoints = [server.Endpoint], LoggerFactory = log });
         using var stop = new CancellationTokenSource();
         Task campaign = client.RunAsLeaderAsync("jobs", "me", (_, _) => Task.CompletedTask, cancellation: stop.Token);
         await Eventually.HoldsAsync(() =>

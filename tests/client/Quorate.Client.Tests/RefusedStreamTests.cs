@@ -36,7 +36,7 @@ public sealed class RefusedStreamTests
     }
 
     private static EtcdClient Connect(FakeServer server) =>
-        new(new EtcdClientOptions { Endpoints = [server.Endpoint], CallTimeout = TimeSpan.FromSeconds(30) });
+        Patient.Client(server.Endpoint);
 
     private sealed class Refusal
     {

@@ -69,10 +69,9 @@ public sealed class SessionTests : MemberTests
     {
         var keys = new SlowKeys();
         await using FakeServer server = await FakeServer.StartAsync(keys, new FakeLeases());
-        await using var client = new EtcdClient(new EtcdClientOptions
+        await using var client = new EtcdClient(Patient.Options with
         {
-            Endpoints = [server.Endpoint],
-            CallTimeout = TimeSpan.FromSeconds(60)
+            Endpoints = [server.Endpoint]
         });
         await using EtcdSession session = await client.OpenSessionAsync();
         using var cancellation = new CancellationTokenSource();

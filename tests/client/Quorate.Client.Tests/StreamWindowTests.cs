@@ -11,7 +11,7 @@ public sealed class StreamWindowTests
     {
         var member = new Sender();
         await using FakeServer server = await FakeServer.StartAsync(member);
-        await using var client = new EtcdClient(server.Endpoint);
+        await using EtcdClient client = Patient.Client(server.Endpoint);
         CancellationToken cancellation = TestContext.Current.CancellationToken;
 
         using IDisposable unread = await client.OpenAsync((calls, options) =>

@@ -95,7 +95,7 @@ public sealed class TelemetryTests
         var log = new Log();
         var services = new ServiceCollection();
         services.AddLogging(logging => logging.SetMinimumLevel(LogLevel.Debug).AddProvider(log));
-        services.AddEtcdClient(new EtcdClientOptions { Endpoints = ["unix:/nowhere/at/all", member.Endpoint] });
+        services.AddEtcdClient(Patient.Options with { Endpoints = ["unix:/nowhere/at/all", member.Endpoint] });
         services.AddKeyedEtcdClient("lost", _ => new EtcdClientOptions { Endpoints = ["unix:/nowhere/at/all"] });
         services.AddHealthChecks().AddEtcd().AddEtcd("lost", "lost");
         await using ServiceProvider provider = services.BuildServiceProvider();

@@ -32,7 +32,7 @@ public sealed class TestMember : IAsyncDisposable
 
     public long WatchStreamCount => _member.Watches.StreamCount;
 
-    public EtcdClient Connect() => new(new EtcdClientOptions { Endpoints = [Endpoint], CallTimeout = TimeSpan.FromSeconds(60) });
+    public EtcdClient Connect() => Patient.Client(Endpoint);
 
     public static async Task<TestMember> StartAsync()
     {

@@ -21,7 +21,7 @@ public sealed class TlsErrorTests
     public async Task An_untrusted_server_certificate_causes_a_permanent_error_that_names_the_cause()
     {
         await using WebApplication server = await ServeAsync(ClientCertificateMode.NoCertificate);
-        await using var client = new EtcdClient(server.Urls.Single());
+        await using EtcdClient client = Patient.Client(server.Urls.Single());
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => client.PutAsync("k", "v"));
         Assert.StartsWith("no member can be reached: ", error.Message);
         Assert.Contains("certificate", error.Message);
@@ -30,7 +30,7 @@ public sealed class TlsErrorTests
         Assert.IsType<AuthenticationException>(error.GetBaseException());
 
         // A watch fails at once instead of waiting for its call timeout, because the error is permanent.
-        await using var patient = new EtcdClient(new EtcdClientOptions
+        await using var patient = new EtcdClient(Patient.Options with
         {
             Endpoints = [server.Urls.Single()],
             CallTimeout = TimeSpan.FromMinutes(5),
@@ -75,12 +75,12 @@ public sealed class TlsErrorTests
     public async Task The_error_for_a_wrong_URL_scheme_suggests_the_correct_scheme()
     {
         await using TestMember member = await TestMember.StartAsync();
-        await using var secure = new EtcdClient(member.Endpoint.Insert(member.Endpoint.IndexOf(':'), "s"));
+        await using EtcdClient secure = Patient.Client(member.Endpoint.Insert(member.Endpoint.IndexOf(':'), "s"));
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => secure.PutAsync("k", "v"));
         Assert.Contains("http://", error.Message);
         Assert.False(error.MayHaveHappened);
         await using WebApplication server = await ServeAsync(ClientCertificateMode.NoCertificate);
-        await using var plain = new EtcdClient(server.Urls.Single().Replace("https:", "http:", StringComparison.Ordinal));
+        await using EtcdClient plain = Patient.Client(server.Urls.Single().Replace("https:", "http:", StringComparison.Ordinal));
         error = await Assert.ThrowsAsync<EtcdException>(() => plain.GetAsync("k"));
         Assert.Contains("https://", error.Message);
     }
@@ -93,7 +93,7 @@ public sealed class TlsErrorTests
     public async Task A_missing_client_certificate_always_causes_an_EtcdException()
     {
         await using WebApplication server = await ServeAsync(ClientCertificateMode.RequireCertificate);
-        await using var client = new EtcdClient(new EtcdClientOptions
+        await using var client = new EtcdClient(Patient.Options with
         {
             Endpoints = [server.Urls.Single()],
             Tls = EtcdTls.FromFiles(skipsVerification: true),
@@ -131,7 +131,7 @@ public sealed class TlsErrorTests
             {
             }
 
-            await using var client = new EtcdClient(new EtcdClientOptions
+            await using var client = new EtcdClient(Patient.Options with
             {
                 Endpoints = [$"https://{line!["ACCEPT ".Length..]}"],
                 Tls = EtcdTls.FromFiles(skipsVerification: true),

@@ -30,7 +30,7 @@ public sealed class TlsTests : IDisposable
         string callers = "";
         await using WebApplication application = await ServeAsync(server, name => callers += name);
         string endpoint = application.Urls.Single();
-        await using (var client = new EtcdClient(new EtcdClientOptions
+        await using (var client = new EtcdClient(Patient.Options with
         {
             Endpoints = [endpoint],
             Tls = EtcdTls.FromFiles(File("ca.crt"), File("ann.crt"), File("ann.key")),
@@ -48,7 +48,7 @@ public sealed class TlsTests : IDisposable
         }
 
         Assert.Equal("annben", callers);
-        await using var distrustful = new EtcdClient(new EtcdClientOptions
+        await using var distrustful = new EtcdClient(Patient.Options with
         {
             Endpoints = [endpoint],
             Tls = EtcdTls.FromFiles(File("untrusted.crt"), File("ann.crt"), File("ann.key")),

@@ -108,7 +108,7 @@ public sealed class WatchTests
             [Created(14), Progress(14)],
             [Created(15), Put(15, "c")]);
         await using FakeServer server = await FakeServer.StartAsync(script);
-        await using var client = new EtcdClient(server.Endpoint);
+        await using EtcdClient client = Patient.Client(server.Endpoint);
         List<string> received = [];
         await foreach (WatchBatch batch in client.WatchAsync("k"))
         {
@@ -165,7 +165,7 @@ public sealed class WatchTests
         };
         var script = new ScriptedWatch([refusal]);
         await using FakeServer server = await FakeServer.StartAsync(script);
-        await using var client = new EtcdClient(server.Endpoint);
+        await using EtcdClient client = Patient.Client(server.Endpoint);
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => FirstAsync(client, new WatchOptions()));
         Assert.Equal("etcdserver: permission denied", error.Message);
         Assert.Single(script.Starts);
@@ -191,7 +191,7 @@ public sealed class WatchTests
     {
         await using TestMember member = await TestMember.StartAsync();
         await using var relay = new Relay(member.Endpoint);
-        await using var client = new EtcdClient(new EtcdClientOptions
+        await using var client = new EtcdClient(Patient.Options with
         {
             Endpoints = [relay.Endpoint],
             CallTimeout = TimeSpan.FromMilliseconds(1),

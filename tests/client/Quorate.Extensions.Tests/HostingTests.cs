@@ -120,7 +120,7 @@ public sealed class HostingTests
             options.ListenClientUrls = ["http://127.0.0.1:0"];
             options.ListenPeerUrls = ["http://127.0.0.1:0"];
         });
-        builder.Services.AddKeyedEtcdClient("own", provider => new EtcdClientOptions
+        builder.Services.AddKeyedEtcdClient("own", provider => Patient.Options with
         {
             Endpoints = provider.GetRequiredService<Server.Hosting.EmbeddedEtcd>().ClientUrls,
         });
@@ -140,7 +140,7 @@ public sealed class HostingTests
 
             var embedded = host.Services.GetRequiredService<Server.Hosting.EmbeddedEtcd>();
             await embedded.StartAsync(default);
-            await using var again = new EtcdClient([.. embedded.ClientUrls]);
+            await using EtcdClient again = Patient.Client([.. embedded.ClientUrls]);
             Assert.Equal(member.Id, Assert.Single(await again.ListMembersAsync()).Id);
         }
 

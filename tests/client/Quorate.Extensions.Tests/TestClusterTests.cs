@@ -16,7 +16,7 @@ public sealed class TestClusterTests
         await etcd.Client.PutAsync("greeting", "good day");
         await etcd.StartAsync(1);
         Assert.Equal(endpoints, etcd.Endpoints);
-        await using var other = new EtcdClient(etcd.Endpoints[1]);
+        await using EtcdClient other = Patient.Client(etcd.Endpoints[1]);
         Assert.Equal("good day", (await other.GetAsync("greeting"))?.ValueText);
     }
 

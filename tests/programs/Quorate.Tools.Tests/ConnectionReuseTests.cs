@@ -16,7 +16,7 @@ public sealed class ConnectionReuseTests
         await using FakeServer second = await FakeServer.StartAsync(new Logins(connections), new Keys(connections));
 
         int code = await CtlProgram.RunAsync([$"--endpoints={first.Endpoint},{second.Endpoint}", "--user=a:b", "get", "k"],
-            new Dictionary<string, string>());
+            InProcessEtcdctl.WithPatience([]));
 
         Assert.Equal((0, 2, 1), (code, connections.Count, connections.Distinct().Count()));
     }

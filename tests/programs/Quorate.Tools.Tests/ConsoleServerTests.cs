@@ -73,12 +73,11 @@ public sealed class ConsoleServerTests
     private async Task ServeAsync(bool isReadOnly, Func<HttpClient, Task> use)
     {
         await using FakeServer member = await FakeServer.StartAsync(new FakeEtcd.Keys(_etcd), new FakeEtcd.Users());
-        await using var client = new EtcdClient(new EtcdClientOptions
+        await using var client = new EtcdClient(Patient.Options with
         {
             Endpoints = [member.Endpoint],
             User = "root",
             Password = "secret",
-            CallTimeout = TimeSpan.FromMinutes(1),
             WaitsForMember = true,
         });
         using var stop = new CancellationTokenSource();

@@ -34,9 +34,9 @@ public sealed class CutOffMemberTests
     {
         await using FakeServer only = await FakeServer.StartAsync(new Leases(new Partition(renewalsBeforeCut) { Ttl = 1 }, 1));
 
-        (int code, string output, string error) = await InProcessEtcdctl
-            .RunAsync([$"--endpoints={only.Endpoint}", $"--command-timeout={timeout}", "lease", "keep-alive", "ff"])
-            .WaitAsync(TimeSpan.FromSeconds(30));
+        string[] flags = [$"--endpoints={only.Endpoint}", $"--command-timeout={timeout}", $"--dial-timeout={timeout}"];
+        (int code, string output, string error) =
+            await InProcessEtcdctl.RunAsync([.. flags, "lease", "keep-alive", "ff"]).WaitAsync(TimeSpan.FromSeconds(30));
 
         Assert.Equal((0, $"{renewals}lease 00000000000000ff expired or revoked.\n"), (code, output));
         Assert.Contains("no member has renewed", error);

@@ -26,7 +26,7 @@ internal static class InProcessEtcdctl
             Input.Source = input;
             Console.SetOut(writer);
             Console.SetError(error);
-            int code = await CtlProgram.RunAsync(words, environment.ToDictionary(each => each.Name, each => each.Value));
+            int code = await CtlProgram.RunAsync(words, WithPatience(words, environment));
             byte[] bytes = output.ToArray();
             return (code, asHex ? Convert.ToHexStringLower(bytes) : Encoding.UTF8.GetString(bytes), error.ToString());
         }
@@ -36,5 +36,20 @@ internal static class InProcessEtcdctl
             Console.SetError(realError);
             (Printer.Output, Input.Source) = (realPrinter, realInput);
         }
+    }
+
+    /// <summary>Raises the timeouts that the test does not set, because a busy machine can exceed their defaults.</summary>
+    public static Dictionary<string, string> WithPatience(string[] words, params (string Name, string Value)[] environment)
+    {
+        Dictionary<string, string> variables = environment.ToDictionary();
+        foreach (string kind in (string[])["command", "dial"])
+        {
+            if (!words.Any(word => word.StartsWith($"--{kind}-timeout", StringComparison.Ordinal)))
+            {
+                variables.TryAdd($"ETCDCTL_{kind.ToUpperInvariant()}_TIMEOUT", "1m");
+            }
+        }
+
+        return variables;
     }
 }

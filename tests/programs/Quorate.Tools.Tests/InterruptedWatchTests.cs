@@ -42,7 +42,7 @@ public sealed class InterruptedWatchTests
     {
         var member = new FailingWatches(failure, awaitsProgress: false);
         await using FakeServer server = await FakeServer.StartAsync(member);
-        await using var source = new SourceMember(new EtcdClientOptions { Endpoints = [server.Endpoint], CallTimeout = null });
+        await using var source = new SourceMember(Patient.Options with { Endpoints = [server.Endpoint], CallTimeout = null });
         using WatchReader watch = await source.WatchAsync(5, TestContext.Current.CancellationToken);
 
         Assert.Equal(5, Assert.Single((await watch.ReadAsync()).Events).Kv.ModRevision);

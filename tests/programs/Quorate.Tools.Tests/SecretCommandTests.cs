@@ -117,7 +117,8 @@ public sealed class SecretCommandTests : IDisposable
 
         // The login fails, which ends the command before it connects to the source.
         (_, _, string error) = await RunAsync(
-            $"make-mirror {server.ClientUrls[0]} --dest-cacert=~/root/ca.crt --dest-user=a:b --endpoints=unix:~/x");
+            $"make-mirror {server.ClientUrls[0]} --dest-cacert=~/root/ca.crt --dest-user=a:b --endpoints=unix:~/x"
+            + " --dial-timeout=5s");
 
         Assert.Contains("give a current --dest-profile or --dest-cacert", error);
     }

@@ -77,7 +77,7 @@ public sealed class RecoveryFromLogTests : IDisposable
             Flags = { ["unsafe-no-fsync"] = "true", ["snapshot-count"] = "5" },
         });
         await using var client =
-            new EtcdClient(new EtcdClientOptions { Endpoints = server.ClientUrls, CallTimeout = TimeSpan.FromMinutes(1) });
+            new EtcdClient(Patient.Options with { Endpoints = server.ClientUrls });
         Assert.Equal(keysBefore, (await client.GetPrefixAsync("")).Count);
         for (int number = keysBefore; number < keysBefore + 20; number++)
         {

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Time.Testing;
 using Quorate.Fairness;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
@@ -10,7 +11,7 @@ namespace Quorate.Mvcc.Tests;
 public sealed class WatchFleetTests : IDisposable
 {
     private readonly TestStore _store = new(new SimulatedDisk(1).Mount(), "/db");
-    private readonly Accounts _accounts = new(8 << 20);
+    private readonly Accounts _accounts = new(FairScheduler.Shared, new MemoryBudget(8 << 20, new FakeTimeProvider()));
 
     public void Dispose() => _store.Dispose();
 

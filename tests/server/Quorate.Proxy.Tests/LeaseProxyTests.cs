@@ -46,7 +46,7 @@ public sealed class LeaseProxyTests
     /// <summary>Returns the TTL. The check for a leader goes around the relay, so that it cannot end the stream.</summary>
     private static async Task<long> RenewAsync(FakeServer member, Relay relay, PlainCall call)
     {
-        await using EtcdClient client = new(relay.Endpoint), direct = new(member.Endpoint);
+        await using EtcdClient client = Patient.Client(relay.Endpoint), direct = Patient.Client(member.Endpoint);
         var accounts = new Accounts();
         using var cache = new RangeCache(new ProxyMetrics(), accounts.Create(), new FakeTimeProvider());
         var stream = new OneRenewal();

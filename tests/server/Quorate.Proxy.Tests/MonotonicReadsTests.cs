@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
+using Microsoft.Extensions.Time.Testing;
 using Quorate.Client;
 using Quorate.Fairness;
 using Quorate.Protocol;
@@ -14,7 +15,7 @@ namespace Quorate.Proxy.Tests;
 public sealed class MonotonicReadsTests : IAsyncLifetime
 {
     private readonly Keys _member = new();
-    private readonly RangeCache _cache = new(new ProxyMetrics(), new Accounts().Create(), TimeProvider.System);
+    private readonly RangeCache _cache = new(new ProxyMetrics(), new Accounts().Create(), new FakeTimeProvider());
     private FakeServer _server = null!;
     private EtcdClient? _client;
 
@@ -98,7 +99,7 @@ public sealed class MonotonicReadsTests : IAsyncLifetime
     private KvProxy Start(bool isOrdered, params long[] revisions)
     {
         _member.Revisions = revisions;
-        _client = new EtcdClient(new EtcdClientOptions { Endpoints = [_server.Endpoint], NeverReadsBackwards = isOrdered });
+        _client = new EtcdClient(Patient.Options with { Endpoints = [_server.Endpoint], NeverReadsBackwards = isOrdered });
         return new KvProxy(new Upstream(_client, new Accounts()), _cache);
     }
 

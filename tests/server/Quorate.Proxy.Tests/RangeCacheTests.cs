@@ -13,7 +13,7 @@ public sealed class RangeCacheTests
 {
     private readonly FakeTimeProvider _time = new();
     private readonly ProxyMetrics _metrics = new();
-    private readonly Accounts _accounts = new(80_000_000);
+    private readonly Accounts _accounts = new(FairScheduler.Shared, new MemoryBudget(80_000_000, new FakeTimeProvider()));
 
     [Fact]
     public void Cached_responses_expire_even_without_further_requests()

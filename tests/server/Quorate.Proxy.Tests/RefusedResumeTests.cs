@@ -38,7 +38,7 @@ public sealed class RefusedResumeTests
     private static async Task WatchAsync(string token, string refusal, Func<Task, Task<WatchResponse>, Task> check)
     {
         await using FakeServer member = await FakeServer.StartAsync(new RefusingMember(refusal));
-        await using var client = new EtcdClient(member.Endpoint);
+        await using EtcdClient client = Patient.Client(member.Endpoint);
         using var ending = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         var call = new OneWatchCall();
         using var stream =

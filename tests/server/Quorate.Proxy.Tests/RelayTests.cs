@@ -177,7 +177,7 @@ public sealed class RelayTests : IAsyncDisposable
     private async Task<KV.KVClient> StartAsync(bool mayRelay, string prefix = "", int budget = Budget)
     {
         FakeServer member = await FakeServer.StartAsync(_member);
-        var side = new UpstreamSettings(new EtcdClientOptions { Endpoints = [member.Endpoint] });
+        var side = new UpstreamSettings(Patient.Options with { Endpoints = [member.Endpoint] });
         EtcdClient client = side.CreateClient(UpstreamWindowSizes.Narrow), wide = side.CreateClient(UpstreamWindowSizes.Wide);
         var accounts = new Accounts(budget);
         var lane = new WideWindowConnectionPool(wide, accounts.Create());

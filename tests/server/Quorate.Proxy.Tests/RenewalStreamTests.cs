@@ -15,7 +15,7 @@ public sealed class RenewalStreamTests
     {
         await using FakeServer member = await FakeServer.StartAsync(new FakeLeases());
         await using var client = new EtcdClient(
-            new EtcdClientOptions { Endpoints = [member.Endpoint], Interceptors = [new FirstWriteFails()] });
+            Patient.Options with { Endpoints = [member.Endpoint], Interceptors = [new FirstWriteFails()] });
 
         LeaseKeepAliveResponse response =
             await new RenewalStream(client, [], Supervisor.Default, _ => { }).RenewAsync(5, CancellationToken.None);
@@ -28,7 +28,7 @@ public sealed class RenewalStreamTests
     {
         var leases = new RevokedLease();
         await using FakeServer member = await FakeServer.StartAsync(leases);
-        await using var client = new EtcdClient(member.Endpoint);
+        await using EtcdClient client = Patient.Client(member.Endpoint);
         var renewals = new RenewalStream(client, [], Supervisor.Default, _ => { });
         Task<LeaseKeepAliveResponse> before = renewals.RenewAsync(5, CancellationToken.None);
         await leases.Revoked.Task;
@@ -45,7 +45,7 @@ public sealed class RenewalStreamTests
     {
         var leases = new SilentLease(5);
         await using FakeServer member = await FakeServer.StartAsync(leases);
-        await using var client = new EtcdClient(member.Endpoint);
+        await using EtcdClient client = Patient.Client(member.Endpoint);
         var renewals = new RenewalStream(client, [], Supervisor.Default, _ => { });
         using var stop = new CancellationTokenSource();
         Task crowd = Task.WhenAll(Enumerable.Range(0, 100).Select(_ => renewals.RenewAsync(5, stop.Token)));
@@ -62,7 +62,7 @@ public sealed class RenewalStreamTests
     public async Task The_proxy_repeats_a_renewal_when_its_member_loses_the_leader(StatusCode code, string text)
     {
         await using FakeServer member = await FakeServer.StartAsync(new FakeLeases(new RpcException(new Status(code, text))));
-        await using var client = new EtcdClient(member.Endpoint);
+        await using EtcdClient client = Patient.Client(member.Endpoint);
 
         Assert.Equal(7, (await new RenewalStream(client, [], Supervisor.Default, _ => { })
             .RenewAsync(5, CancellationToken.None)).TTL);

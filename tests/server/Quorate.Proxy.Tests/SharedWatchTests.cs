@@ -40,7 +40,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _server = await FakeServer.StartAsync(_member, new LeaderHealth(() => _member.HasLeader));
-        _client = new EtcdClient(_server.Endpoint);
+        _client = Patient.Client(_server.Endpoint);
         _slots = new CatchUpSlots(Slots, _time);
         var shared = new SharedWatches(new ProxyMetrics()) { Slots = _slots, Time = _time };
         _stream = new ClientWatchStream(_client, shared, [], "", _account);

@@ -29,7 +29,7 @@ public sealed class SlowWatcherTests
         var time = new FakeTimeProvider();
         var accounts = new Accounts(FairScheduler.Shared, new MemoryBudget(Limit, time));
         await using FakeServer member = await FakeServer.StartAsync(new OneEventMember());
-        await using var client = new EtcdClient(member.Endpoint);
+        await using EtcdClient client = Patient.Client(member.Endpoint);
         using var ending = new CancellationTokenSource(TimeSpan.FromMinutes(1));
         using var call = new SlowCall(accounts.Create(), ending.Token);
         var shared = new SharedWatches(new ProxyMetrics());

@@ -20,7 +20,7 @@ public sealed class WatchOrderTests
     public async Task No_answer_overtakes_an_earlier_confirmation(bool cancels, string lastAnswer)
     {
         await using FakeServer member = await FakeServer.StartAsync(new ReversingMember());
-        await using var client = new EtcdClient(member.Endpoint);
+        await using EtcdClient client = Patient.Client(member.Endpoint);
         using var ending = new CancellationTokenSource(TimeSpan.FromSeconds(60));
         WatchRequest last = cancels ? new() { CancelRequest = new() { WatchId = Count } } : Create(1);
         var call = new Call([.. Enumerable.Range(1, Count).Select(Create), last]);

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Microsoft.Extensions.Time.Testing;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
@@ -11,7 +12,7 @@ public sealed class WatchResponseQueueTests
 {
     private const int Capacity = 10_000;
 
-    private readonly Accounts _accounts = new(8_000_000);
+    private readonly Accounts _accounts = new(FairScheduler.Shared, new MemoryBudget(8_000_000, new FakeTimeProvider()));
 
     [Theory]
     [InlineData(100, 15, 20)]

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Microsoft.Extensions.Time.Testing;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Proxy.Api;
@@ -9,7 +10,8 @@ public sealed class WideWindowConnectionPoolTests
 {
     private static readonly RangeRequest s_list = new() { RangeEnd = ByteString.CopyFromUtf8("z") };
 
-    private readonly Accounts _accounts = new(16 * UpstreamWindowSizes.Wide);
+    private readonly Accounts _accounts =
+        new(FairScheduler.Shared, new MemoryBudget(16 * UpstreamWindowSizes.Wide, new FakeTimeProvider()));
 
     private WideWindowConnectionPool Lane => field ??= new WideWindowConnectionPool(client: null!, _accounts.Create());
 

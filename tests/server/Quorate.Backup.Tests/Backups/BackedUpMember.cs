@@ -65,7 +65,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
     }
 
     public EtcdClient Connect(string? user, string? password) =>
-        new(new EtcdClientOptions
+        new(Patient.Options with
         {
             Endpoints = _server!.ClientUrls,
             CallTimeout = s_patience,
@@ -76,7 +76,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
     /// <summary>Starts the backup, and waits until it has caught up with the cluster.</summary>
     public Task<DateTimeOffset> StartBackupAsync(TimeSpan? keep = null, long queueBytes = 1 << 28)
     {
-        var source = new EtcdClientOptions { Endpoints = _server!.ClientUrls, CallTimeout = s_patience };
+        var source = Patient.Options with { Endpoints = _server!.ClientUrls, CallTimeout = s_patience };
         var options = new BackupRunOptions([source], TimeSpan.FromMilliseconds(20), TimeSpan.FromDays(1), keep)
         { Time = Clock, QueueBytes = queueBytes };
         var stop = new CancellationTokenSource();

@@ -45,7 +45,7 @@ public sealed class DiscoveryTests
             $"--listen-client-urls=http://{place.Address}:{place.ClientPort}",
                 $"--listen-peer-urls=http://{place.Address}:{place.PeerPort}",
             $"--initial-advertise-peer-urls=http://{place.Address}:{place.PeerPort}");
-        await using var client = new EtcdClient($"http://{place.Address}:{place.ClientPort}");
+        await using EtcdClient client = Patient.Client($"http://{place.Address}:{place.ClientPort}");
         using var log = new RecordedLog();
         Task<string> Find(int number) => RegisterAsync(number, place, log);
 
@@ -75,12 +75,11 @@ public sealed class DiscoveryTests
             $"--listen-client-urls=http://{place.Address}:{place.ClientPort}",
                 $"--listen-peer-urls=http://{place.Address}:{place.PeerPort}",
             $"--initial-advertise-peer-urls=http://{place.Address}:{place.PeerPort}", "--bcrypt-cost=4");
-        await using var client = new EtcdClient(new EtcdClientOptions
+        await using var client = new EtcdClient(Patient.Options with
         {
             Endpoints = [$"http://{place.Address}:{place.ClientPort}"],
             User = "root",
             Password = "secret",
-            CallTimeout = TimeSpan.FromSeconds(60),
         });
         await client.PutAsync("/_etcd/registry/tkn/_config/size", "2", cancellation: TestContext.Current.CancellationToken);
         await client.AddUserAsync("root", "secret", cancellation: TestContext.Current.CancellationToken);

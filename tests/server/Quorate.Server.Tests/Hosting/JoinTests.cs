@@ -173,7 +173,7 @@ public sealed class JoinTests : IDisposable
     public async Task A_joining_member_names_the_flag_that_makes_its_calls_fail()
     {
         await using EtcdServer server = await EtcdServer.StartAsync(Embedded("first"), _limit.Token);
-        await using var root = new EtcdClient(new EtcdClientOptions { Endpoints = server.ClientUrls });
+        await using var root = new EtcdClient(Patient.Options with { Endpoints = server.ClientUrls });
         await root.AddUserAsync("reader", "pw", _limit.Token);
         await root.AddUserAsync("root", "pw", _limit.Token);
         await root.GrantRoleAsync("root", "root", _limit.Token);
@@ -265,7 +265,7 @@ public sealed class JoinTests : IDisposable
     public async Task A_joining_member_never_sends_its_password_unencrypted_if_its_join_urls_use_https(string scheme, bool logsIn)
     {
         await using EtcdServer server = await EtcdServer.StartAsync(Embedded("plain"), _limit.Token);
-        await using var root = new EtcdClient(new EtcdClientOptions { Endpoints = server.ClientUrls });
+        await using var root = new EtcdClient(Patient.Options with { Endpoints = server.ClientUrls });
         await root.AddUserAsync("root", "pw", _limit.Token);
         await root.GrantRoleAsync("root", "root", _limit.Token);
         await root.EnableAuthAsync(_limit.Token);
@@ -284,7 +284,7 @@ public sealed class JoinTests : IDisposable
     public async Task An_embedded_member_authenticates_with_a_password_file_to_join_a_cluster()
     {
         await using EtcdServer first = await EtcdServer.StartAsync(Embedded("first"), _limit.Token);
-        var login = new EtcdClientOptions { Endpoints = first.ClientUrls, User = "root", Password = "pw" };
+        var login = Patient.Options with { Endpoints = first.ClientUrls, User = "root", Password = "pw" };
         await using var root = new EtcdClient(login);
         await root.PutAsync("key", "value", cancellation: _limit.Token);
         await root.AddUserAsync("root", "pw", _limit.Token);
@@ -428,7 +428,7 @@ public sealed class JoinTests : IDisposable
 
         for (int each = 0; each < 20; each++)
         {
-            await using var client = new EtcdClient([url, .. running.ClientUrls]);
+            await using EtcdClient client = Patient.Client([url, .. running.ClientUrls]);
             await client.PutAsync("key", new string('v', each * 10_000), cancellation: _limit.Token);
         }
 

@@ -39,7 +39,7 @@ public sealed class ReplicaTests : IDisposable
         new Limits.LimitsClient(channel).LimitSet(new() { Limits = { limit } });
         auth.AuthEnable(new AuthEnableRequest());
         await using var client =
-            new EtcdClient(new EtcdClientOptions { Endpoints = replica.ClientUrls, User = "a", Password = "p" });
+            new EtcdClient(Patient.Options with { Endpoints = replica.ClientUrls, User = "a", Password = "p" });
 
         await client.PutAsync("/a/1", "");
 
@@ -59,7 +59,7 @@ public sealed class ReplicaTests : IDisposable
         (string, string)[] small = [("quota-backend-bytes", $"{SmallQuota}")];
         await using EtcdServer voter = await StartAsync(cluster: null, isVoterSmall ? small : []);
         await using EtcdServer replica = await StartAsync(voter, small);
-        await using var client = new EtcdClient(replica.ClientUrls[0]);
+        await using EtcdClient client = Patient.Client(replica.ClientUrls[0]);
 
         await client.PutAsync("large", new string('v', SmallQuota));
 

@@ -32,7 +32,7 @@ public sealed class TracingTests : IDisposable
             $"--distributed-tracing-address={address}", "--distributed-tracing-service-name=shop-etcd",
                 "--distributed-tracing-instance-id=m-7"))
         {
-            await using var client = new EtcdClient(ClientUrl);
+            await using EtcdClient client = Patient.Client(ClientUrl);
             await client.PutAsync("a", "b", cancellation: cancellation);
             await client.GetAsync("a", cancellation: cancellation);
             await client.DeleteAsync("a", cancellation);
@@ -96,7 +96,7 @@ public sealed class TracingTests : IDisposable
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         await using RunningServer server =
             await StartAsync("--log-level=debug", "--warning-apply-duration=1ns", "--bcrypt-cost=4");
-        await using var client = new EtcdClient(ClientUrl);
+        await using EtcdClient client = Patient.Client(ClientUrl);
         await client.PutAsync("a", "secret", cancellation: cancellation);
         await client.GetAsync("a", cancellation: cancellation);
         await client.CommitAsync(new EtcdTransaction().If(Condition.Value("a", Comparison.Equal, "secret"))
