@@ -84,10 +84,14 @@ internal sealed class Site(TestBed bed, string etcd) : IAsyncDisposable
         }
     }
 
-    /// <summary>The preparation of the cluster may have broken an application, and some fail to start by chance.</summary>
+    /// <summary>
+    /// Replaces an application that the preparation of the cluster has broken. On Quorate, a new one must work at once. A
+    /// follower of Go etcd refuses a new token until it has applied the login (spec 03 §6.4), which ends dotnet-etcd's start.
+    /// </summary>
     private async Task PrepareAsync((string Client, string Route) cell)
     {
-        for (int attempt = 1; ; attempt++)
+        int maxStarts = IsQuorate ? 1 : 4;
+        for (int starts = _applications.ContainsKey(cell) ? 0 : 1; ; starts++)
         {
             Application application = _applications.GetOrAdd(cell, _ => new Application(this, cell.Client, cell.Route));
             if (await application.TryPrepareAsync())
@@ -95,7 +99,7 @@ internal sealed class Site(TestBed bed, string etcd) : IAsyncDisposable
                 return;
             }
 
-            Assert.True(attempt < 4, $"{cell} does not work on {etcd}:\n{BedHost.Tail(application.Program)}");
+            Assert.True(starts < maxStarts, $"{cell} does not work on {etcd}:\n{BedHost.Tail(application.Program)}");
             await StopAsync(cell);
         }
     }
