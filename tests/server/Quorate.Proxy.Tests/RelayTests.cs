@@ -1,21 +1,23 @@
-using System.Net;
 using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Hosting;
-using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Client;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
+using Quorate.Http.Hosting;
 using Quorate.Http.Http2;
+using Quorate.Http.Listening;
 using Quorate.Http.Rpc;
+using Quorate.Http.Tls;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 using Quorate.Proxy.Api;
 using Quorate.Proxy.Hosting;
 using Quorate.Proxy.Metrics;
+using Quorate.Server.Hosting;
+using Quorate.Server.Logging;
 
 namespace Quorate.Proxy.Tests;
 
@@ -188,14 +190,15 @@ public sealed class RelayTests : IAsyncDisposable
         var server = new Http2Server(_ => Task.CompletedTask, new GrpcDispatcher(methods.Methods).Find, new Http2Limits(),
             new AccountFinder(accounts));
 
-        WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
-        builder.Logging.ClearProviders();
-        builder.WebHost.ConfigureKestrel(kestrel =>
-            kestrel.Listen(IPAddress.Loopback, 0, port => port.Use(_ => server.RunAsync)));
-        WebApplication proxy = builder.Build();
+        using var sockets = new BoundSockets(reusesPort: false);
+        sockets.Bind([EtcdUrl.Parse("http://127.0.0.1:0")]);
+        string url = sockets.DequeueChosenPorts().Single().Bound;
+        var noTls = new TlsAcceptor(new() { CertFile = "", KeyFile = "" }, "client", checksAddress: false, EtcdLog.Default);
+        WebApplication proxy = new HttpListeners(sockets, accounts.Supervisor, EtcdLog.Default).Build([EtcdUrl.Parse(url)],
+            ListenerKind.ClientGrpc, noTls, _ => { }, takeHttp2: port => KestrelHttp2HandOver.Attach(port, () => server));
         Array.ForEach<IAsyncDisposable>([member, client, wide, proxy], _running.Push);
         await proxy.StartAsync(Cancellation);
-        return new KV.KVClient(_channel = GrpcChannel.ForAddress(proxy.Urls.Single(),
+        return new KV.KVClient(_channel = GrpcChannel.ForAddress(url,
             new GrpcChannelOptions { HttpHandler = new SocketsHttpHandler { UseProxy = false }, DisposeHttpClient = true }));
     }
 
