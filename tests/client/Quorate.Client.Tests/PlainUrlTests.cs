@@ -68,20 +68,36 @@ public sealed class PlainUrlTests
         Assert.Equal(MemberCondition.Silent, cluster.Run(client.GetVerdictAsync)!.Members[2].Condition);
     }
 
-    /// <summary>Older versions of etcd tell anyone their status, and refuse only the change.</summary>
+    /// <summary>The leader has only a plain URL, where it would refuse a client that is known by its certificate.</summary>
     [Theory]
-    [InlineData(typeof(Protocol.StatusRequest))]
     [InlineData(typeof(Protocol.MemberListRequest))]
     [InlineData(typeof(Protocol.MemberAddRequest))]
-    public void A_client_that_is_known_by_its_certificate_returns_to_TLS_when_a_plain_URL_demands_a_user(Type request)
+    public void Only_the_status_is_asked_at_a_plain_URL(Type request)
     {
-        ModelCluster cluster = WithPlainLastMember(new(3) { TellsContacts = true });
+        ModelCluster cluster = WithPlainLastMember(new(3));
         (cluster.Leader, cluster[3].DemandsUserFor) = (cluster[3].Id, request);
         using EtcdClient client = Connect(cluster, token: null);
 
         cluster.Run(token => client.ReplaceMemberAsync(new("m2") { NewPeerUrls = [ModelCluster.PeerUrl(9)] }, null, token));
 
         Assert.Equal(["add 9"], cluster.Changes);
+    }
+
+    [Theory]
+    [InlineData(true, false, MemberCondition.Connected)]
+    [InlineData(false, false, MemberCondition.Running)]
+    [InlineData(false, true, MemberCondition.Silent)]
+    public void A_plain_URL_is_asked_only_if_no_peer_reports_and_its_silence_is_no_fault(
+        bool tellsContacts, bool isHidden, MemberCondition condition)
+    {
+        ModelCluster cluster = WithPlainLastMember(new(3) { TellsContacts = tellsContacts });
+        cluster[3].IsHidden = isHidden;
+        using EtcdClient client = Connect(cluster, token: null);
+
+        ClusterVerdict verdict = cluster.Run(client.GetVerdictAsync)!;
+
+        Assert.Equal(condition, verdict.Members[2].Condition);
+        Assert.DoesNotContain(verdict.Concerns, concern => concern.IsFault);
     }
 
     [Theory]

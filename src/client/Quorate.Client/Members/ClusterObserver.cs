@@ -20,10 +20,13 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
     private static readonly TimeSpan s_loginInterval = TimeSpan.FromSeconds(5);
 
     private readonly ConcurrentQueue<WaitingMember> _waiting = [];
+
+    /// <summary>Its timeout is short, because a firewall often hides the plain URLs behind a load balancer.</summary>
+    private readonly DirectMemberCalls _plain = new(client) { UsesPlainUrls = true, Timeout = TimeSpan.FromSeconds(2) };
     private MemberListResponse? _list;
     private long? _loggedInAt;
 
-    public DirectMemberCalls Calls { get; } = new(client) { UsesPlainUrls = !client.MaySendCredentials };
+    public DirectMemberCalls Calls { get; } = new(client);
 
     /// <summary>Whether the client has a user, so that <c>LookAsync</c> can log in again when members refuse the token.</summary>
     public bool CanLogIn => client.Options.User is not null;
@@ -55,6 +58,12 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         }
 
         answers = [.. answers.DistinctBy(each => each.Id)];
+        Dictionary<ulong, string?> callable = answers.ToDictionary(each => each.Id, each => each.Url);
+        ulong[] covered = [.. callable.Keys, .. strays.Select(each => each.Header.MemberId),
+            .. answers.SelectMany(each => each.Contacts).Concat(strays.SelectMany(each => each.Contacts))
+                .Select(each => each.MemberId)];
+        answers.AddRange(await AskPlainAsync(_list.Members.ExceptBy(covered, each => each.ID), cancellation)
+            .ConfigureAwait(false));
         IEnumerable<string> alarms = ((string[])["NOSPACE", "CORRUPT"])
             .Where(alarm => source.Status.Errors.Any(text => text.Contains($"alarm:{alarm}", StringComparison.Ordinal)));
 
@@ -67,8 +76,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         Contact[] heard = [.. strays.SelectMany(each => ContactsOf(each, leader))];
         var verdict = new ClusterVerdict([.. _list.Members.Select(each => Observe(each, answers, heard, leader))], leader != 0,
             alarms);
-        return new ClusterObservation(_list.Header.ClusterId, source.Report?.History ?? 0, verdict,
-            answers.ToDictionary(each => each.Id, each => each.Url))
+        return new ClusterObservation(_list.Header.ClusterId, source.Report?.History ?? 0, verdict, callable)
         {
             Statuses = answers.ToDictionary(each => each.Id, each => each.Status),
         };
@@ -84,10 +92,11 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             "this endpoint is a gRPC proxy, which does not list the members; give the client URLs of members");
     }
 
-    /// <summary>Whether a member has only plain URLs, while all of the client's endpoints use TLS.</summary>
-    public bool LacksTls(IReadOnlyCollection<string> clientUrls) => client.Endpoints.Resolver.RefusesAll(clientUrls);
-
-    public ValueTask DisposeAsync() => Calls.DisposeAsync();
+    public async ValueTask DisposeAsync()
+    {
+        await Calls.DisposeAsync().ConfigureAwait(false);
+        await _plain.DisposeAsync().ConfigureAwait(false);
+    }
 
     /// <summary>
     /// Returns what a member's report says about its connections, and an entry for the sender itself, which is evidently running.
@@ -133,7 +142,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             condition)
         {
             IsLeader = member.ID == leader,
-            LacksTls = !Calls.UsesPlainUrls && LacksTls(member.ClientURLs),
+            LacksTls = client.Endpoints.Resolver.RefusesAll(member.ClientURLs),
             JoinUrls = client.Endpoints.Resolver.JoinUrlsOf(member.ClientURLs, member.PeerURLs),
             Waiting = _waiting.FirstOrDefault(host => host.PeerUrls.Intersect(member.PeerURLs).Any()),
             HasDiverged = own is { HasDiverged: true },
@@ -160,9 +169,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
     {
         IEnumerable<string?> own = client.Options.Endpoints;
         own = client.Options.DiscoveryDomain is null ? own : [null];
-        IEnumerable<string> advertised = _list!.Members.Select(member => member.ClientURLs)
-            .SelectMany(urls => Calls.UsesPlainUrls && LacksTls(urls) ? urls : urls.Where(client.Endpoints.Resolver.Allows));
-        return [.. advertised.Concat(own).Distinct()];
+        return [.. _list!.Members.SelectMany(member => member.ClientURLs).Concat(own).Distinct()];
     }
 
     /// <summary>
@@ -295,6 +302,34 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             // The status is usable without a report. Go etcd does not have the Contacts service, and a member whose data has
             // diverged refuses the call.
             return new Answer(url, status) { HasDiverged = error.Kind == EtcdErrorKind.MemberDiverged };
+        }
+    }
+
+    /// <summary>
+    /// Asks for the status of those members that have only plain URLs, as behind a load balancer that ends TLS. Go etcd does not
+    /// report on its peers, so nothing else shows that they run. No other call leaves TLS, and this one carries no credentials.
+    /// </summary>
+    private async Task<IEnumerable<Answer>> AskPlainAsync(IEnumerable<Member> members, CancellationToken cancellation)
+    {
+        Answer?[] answers = await Task.WhenAll(members
+            .Where(member => !client.MaySendCredentials && client.Endpoints.Resolver.RefusesAll(member.ClientURLs))
+            .SelectMany(member => member.ClientURLs, TryAskAsync)).ConfigureAwait(false);
+        return answers.OfType<Answer>().DistinctBy(each => each.Id);
+
+        async Task<Answer?> TryAskAsync(Member member, string url)
+        {
+            try
+            {
+                StatusResponse status = await _plain.CallAsync(url, (calls, options) =>
+                    new Maintenance.MaintenanceClient(calls).StatusAsync(new StatusRequest(), options), cancellation)
+                    .ConfigureAwait(false);
+                bool isIts = status.Header?.ClusterId == _list!.Header.ClusterId && status.Header.MemberId == member.ID;
+                return isIts ? new Answer(url, status) : null;
+            }
+            catch (EtcdException)
+            {
+                return null;
+            }
         }
     }
 

@@ -23,14 +23,11 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
     /// </summary>
     public bool LogsIn { get; init; }
 
-    /// <summary>
-    /// Whether to call plain URLs although all of the client's endpoints use TLS, which is only for calls without credentials
-    /// and values. It becomes false when such a URL demands a user: the client is then known by its certificate, which needs TLS.
-    /// </summary>
-    public bool UsesPlainUrls { get; set; }
+    /// <summary>Whether to call plain URLs although all of the client's endpoints use TLS.</summary>
+    public bool UsesPlainUrls { get; init; }
 
     /// <summary>The time limit of each call. There always is one, because some of the members are expected to be dead.</summary>
-    public TimeSpan Timeout { get; } = TimeoutOf(client);
+    public TimeSpan Timeout { get; init; } = TimeoutOf(client);
 
     /// <inheritdoc cref="Timeout"/>
     public static TimeSpan TimeoutOf(ClusterConnection client) => client.Options.CallTimeout ?? TimeSpan.FromSeconds(5);
@@ -49,11 +46,6 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
                 (calls, options, start) => start(calls, WithToken(options, token)), isRead: false, Timeout, cancellation)
                 .ConfigureAwait(false);
         }
-        catch (EtcdException error) when (url is not null && !client.Endpoints.Resolver.Allows(url) && DemandsUser(error))
-        {
-            UsesPlainUrls = false;
-            throw new EtcdException(StatusCode.Unavailable, $"{url} demands a user, but has no TLS", error);
-        }
         catch (Exception error) when (error is ArgumentException or FormatException)
         {
             // The URL is malformed. Members can advertise any text as their URL, so treat this like an unreachable member.
@@ -64,7 +56,7 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
     /// <summary>Asks whether a member waits with --join at a URL. Returns null if none responds within a second.</summary>
     public async Task<WaitingMember?> FindWaitingAsync(string url, CancellationToken cancellation)
     {
-        if (OptionsFor(client, url, UsesPlainUrls) is not { Transport: null } options)
+        if (OptionsFor(client, url) is not { Transport: null } options)
         {
             return null;
         }
@@ -105,10 +97,6 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
             await connection.DisposeAsync().ConfigureAwait(false);
         }
     }
-
-    private static bool DemandsUser(EtcdException error) =>
-        error.Kind is EtcdErrorKind.UserNameEmpty or EtcdErrorKind.PermissionDenied
-        || error.Message.StartsWith("auth: ", StringComparison.Ordinal);
 
     private static CallOptions WithToken(CallOptions options, string? token) =>
         string.IsNullOrEmpty(token) ? options : options.WithHeaders([.. options.Headers ?? [], new("token", token)]);

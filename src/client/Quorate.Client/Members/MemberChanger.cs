@@ -179,7 +179,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     /// Removes the old member, which is not up, before its successor exists. The silence must have lasted, and the other voters
     /// that are up must form a quorum. The old member may only be unreachable from this client, so the other members must also
     /// have lost contact with it. That last check is skipped if the successor cannot be added first and the cluster would still
-    /// tolerate a further failure after the removal, unless the old member may be hidden behind a load balancer that ends TLS.
+    /// tolerate a further failure after the removal, unless this client could not ask the old member for lack of TLS.
     /// </summary>
     private async Task RemoveIfDeadAsync(MemberObservation old)
     {
@@ -189,13 +189,13 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         {
             MemberObservation? unasked = Verdict.Members.FirstOrDefault(each => each is { LacksTls: true, IsUp: false });
             Wait($"too few of the other voters respond to remove {old.Label}"
-                + (unasked is null ? "" : $"; {unasked.Label} was not asked: {MemberObservation.NoTlsReason}"));
+                + (unasked is null ? "" : $"; {unasked.Label} cannot be asked: {MemberObservation.NoTlsReason}"));
         }
         else if (!HasLastingSilence(old))
         {
             Wait($"{old.Label} does not respond; confirming that it is down");
         }
-        else if (old.Condition == MemberCondition.Down || (spare > 0 && !canAdd && !observer.LacksTls(old.ClientUrls))
+        else if (old.Condition == MemberCondition.Down || (spare > 0 && !canAdd && !old.LacksTls)
             || await KeepsRefusingToAddAsync(old, canAdd).ConfigureAwait(false))
         {
             await RemoveAsync(old).ConfigureAwait(false);
@@ -355,6 +355,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     private Task<T> CallAsync<T>(MemberObservation? avoided, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call)
     {
         MemberObservation target = Verdict.Members.Where(each => each is { IsLearner: false, Condition: MemberCondition.Running })
+            .Where(each => _look.Urls.ContainsKey(each.Id))
             .OrderBy(each => each == avoided).ThenByDescending(each => each.IsLeader).FirstOrDefault()
             ?? throw new EtcdException(StatusCode.Unavailable, "no voter in the cluster responds");
         return observer.Calls.CallAsync(_look.Urls[target.Id], call, cancellation);

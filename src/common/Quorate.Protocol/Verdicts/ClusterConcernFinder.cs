@@ -127,7 +127,7 @@ internal static class ClusterConcernFinder
         if (member is { Condition: MemberCondition.Silent, LacksTls: true }
             && !cluster.Members.SelectMany(each => each.Report.Contacts).Any(each => each.MemberId == member.Id))
         {
-            return new Concern(ConcernKind.Other, member.Id, $"{member.Label} was not asked, and so does not count as up: "
+            return new Concern(ConcernKind.Other, member.Id, $"{member.Label} cannot be asked, and so does not count as up: "
                 + $"{MemberObservation.NoTlsReason}. Let it advertise an https URL, or add its URL to the endpoints");
         }
 
