@@ -80,12 +80,13 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     /// Whether calls go to the members in turn, to spread load or to poll. If false, they stay with the member that handled the
     /// login for as long as that member works.
     /// </param>
+    /// <param name="adjust">Changes the options that the flags have set.</param>
     public async Task<EtcdClient> ConnectAsync(IReadOnlyList<string>? endpoints = null, TimeSpan wait = default,
-        bool rotates = false)
+        bool rotates = false, Func<EtcdClientOptions, EtcdClientOptions>? adjust = null)
     {
         _ = Printer;
         EtcdClient client = CreateClient(Connection, endpoints ?? await TargetsAsync().ConfigureAwait(false),
-            rotates ? Balancing.RoundRobin : Balancing.Sticky);
+            rotates ? Balancing.RoundRobin : Balancing.Sticky, adjust: adjust);
 
         // If one of several members hangs, the login needs time to give up on it and try another. The default of --dial-timeout
         // is too short for that.
@@ -131,19 +132,19 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     public async Task<EtcdClient> ConnectForPagesAsync()
     {
         EtcdClient client = CreateClient(Connection, await TargetsAsync().ConfigureAwait(false), Balancing.Sticky, waits: false,
-            LivePrefixClient.MaxAnswerBytes);
+            options => options with { MaxReceiveBytes = options.MaxReceiveBytes ?? LivePrefixClient.MaxAnswerBytes });
         await AuthenticateAsync(client, Max(flags.Get(ConnectionFlags.DialTimeout), CommandTimeout)).ConfigureAwait(false);
         return client;
     }
 
     private EtcdClient CreateClient(ConnectionFlags connection, IReadOnlyList<string> targets,
-        Balancing balancing = Balancing.RoundRobin, bool waits = true, int? maxReceiveBytes = null)
+        Balancing balancing = Balancing.RoundRobin, bool waits = true, Func<EtcdClientOptions, EtcdClientOptions>? adjust = null)
     {
         EtcdClientOptions options = connection.ToOptions(targets);
-        options = options with { Balancing = balancing, MaxReceiveBytes = options.MaxReceiveBytes ?? maxReceiveBytes };
         Watch(targets, (FileTlsOptions?)options.Tls, new ConnectionCheck(connection.Names));
         TimeSpan? timeout = command.HasTimeout(flags) ? CommandTimeout : null;
-        return new EtcdClient(options with { CallTimeout = timeout, WaitsForMember = waits });
+        options = options with { Balancing = balancing, CallTimeout = timeout, WaitsForMember = waits };
+        return new EtcdClient(adjust?.Invoke(options) ?? options);
     }
 
     /// <summary>Connects, makes one call, and returns the response.</summary>

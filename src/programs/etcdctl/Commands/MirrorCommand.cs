@@ -59,7 +59,11 @@ internal static class MirrorCommand
 
         await using EtcdClient destination =
             await context.ConnectToDestinationAsync(context.Arguments[0], Destination).ConfigureAwait(false);
-        await using EtcdClient source = await context.ConnectAsync().ConfigureAwait(false);
+
+        // A mirror that lags reads ahead, so that a compaction does not end it. The rest of the heap is for decoding and garbage.
+        int readAhead = int.CreateSaturating(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4);
+        await using EtcdClient source =
+            await context.ConnectAsync(adjust: options => options with { WatchBufferBytes = readAhead }).ConfigureAwait(false);
         string to = context.Flags.Get(s_destPrefix);
         bool hasNone = context.Flags.Get(s_noDestPrefix);
         if (to.Length > 0 && hasNone)
