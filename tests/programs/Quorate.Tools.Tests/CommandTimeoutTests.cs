@@ -17,7 +17,7 @@ public sealed class CommandTimeoutTests
     [InlineData("lease list", null, 7)]
     [InlineData("lease timetolive 1", null, 7)]
     [InlineData("lease keep-alive --once 1", null, 7)]
-    [InlineData("check perf", null, 7)]
+    [InlineData("check perf", null, null)]
     [InlineData("get k", 5, 7)]
     [InlineData("lease grant 1", 5, 7)]
     [InlineData("lease keep-alive 1", null, null)]
@@ -34,11 +34,13 @@ public sealed class CommandTimeoutTests
         Assert.Null(await SecondsAsync("user list --command-timeout=0"));
 
     /// <summary>The unit that checks the settings of a drain relies on this.</summary>
-    [Fact]
-    public async Task The_variable_ends_a_command_that_finds_no_member()
+    [Theory]
+    [InlineData("user", "list")]
+    [InlineData("check", "perf")]
+    public async Task The_variable_ends_a_command_that_finds_no_member(string group, string command)
     {
         (int code, _, string error) = await InProcessEtcdctl
-            .RunAsync([Nowhere, "user", "list"], environment: ("ETCDCTL_COMMAND_TIMEOUT", "10ms"))
+            .RunAsync([Nowhere, group, command], environment: ("ETCDCTL_COMMAND_TIMEOUT", "10ms"))
             .WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken);
 
         Assert.Equal(ExitCodes.Error, code);

@@ -52,8 +52,8 @@ internal static class CheckCommands
         const int Seconds = 60;
         (int limit, int clients) = Load(context, (150, 50), (1000, 200), (8000, 500), (15000, 1000));
         string prefix = context.Flags.Get(s_prefix);
+        await RequireNoKeysAsync(context, prefix, $"'etcdctl del --prefix {prefix}'").ConfigureAwait(false);
         await using EtcdClient client = await context.ConnectAsync(rotates: true).ConfigureAwait(false);
-        await RequireNoKeysAsync(client, prefix, $"'etcdctl del --prefix {prefix}'").ConfigureAwait(false);
         using var signals = new SignalCancellation();
         var run = new LoadRun(client, prefix, limit, clients, TimeSpan.FromSeconds(Seconds));
         long started = Stopwatch.GetTimestamp();
@@ -112,8 +112,8 @@ internal static class CheckCommands
     {
         (int keys, int clients) = Load(context, (10_000, 50), (100_000, 200), (1_000_000, 500), (3_000_000, 1000));
         string prefix = context.Flags.Get(s_prefix);
+        await RequireNoKeysAsync(context, prefix, $"etcdctl del --prefix {prefix}").ConfigureAwait(false);
         await using EtcdClient client = await context.ConnectAsync(rotates: true).ConfigureAwait(false);
-        await RequireNoKeysAsync(client, prefix, $"etcdctl del --prefix {prefix}").ConfigureAwait(false);
         if (await MemoryAsync(client).ConfigureAwait(false) is not { } before)
         {
             context.Printer.Line("FAIL: Could not read process_resident_memory_bytes before the put operations.");
@@ -148,8 +148,11 @@ internal static class CheckCommands
         return ExitCodes.Success;
     }
 
-    private static async Task RequireNoKeysAsync(EtcdClient client, string prefix, string remedy)
+    /// <summary>Only this first call has a timeout. One that ended the load would leave its keys behind.</summary>
+    private static async Task RequireNoKeysAsync(CtlContext context, string prefix, string remedy)
     {
+        await using EtcdClient client = await context.ConnectAsync(
+            adjust: options => options with { CallTimeout = CtlCommand.ExplicitTimeout(context.Flags) }).ConfigureAwait(false);
         if (await client.CountAsync(KeyRange.Prefix(prefix)).ConfigureAwait(false) > 0)
         {
             throw new CommandException(ExitCodes.InvalidInput,

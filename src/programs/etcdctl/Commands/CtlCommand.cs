@@ -9,15 +9,19 @@ internal sealed record CtlCommand(string Path, string Usage, string Description,
 {
     /// <summary>
     /// Whether --command-timeout limits the unary calls of the command. If not, such a call waits until a member answers, unless
-    /// the command gives it a time limit of its own. Commands that stream have no limit. The others for which etcd ignores the
-    /// flag (spec 07 §4.3) have one only if the user asks for it.
+    /// the command gives it a time limit of its own. Commands that stream or run a load have no limit. The others for which
+    /// etcd ignores the flag (spec 07 §4.3) have one only if the user asks for it.
     /// </summary>
     public bool HasTimeout(FlagSet flags) => Words switch
     {
-        ["watch" or "lock" or "elect" or "make-mirror"] => false,
+        ["watch" or "lock" or "elect" or "make-mirror"] or ["check", ..] => false,
         ["lease", "keep-alive"] when !flags.Get(LeaseCommands.Once) => false,
-        ["txn" or "user" or "role" or "check" or "snapshot", ..] or ["lease", not ("grant" or "revoke")] =>
-            flags.IsSet(ConnectionFlags.CommandTimeout) && flags.Get(ConnectionFlags.CommandTimeout) > TimeSpan.Zero,
+        ["txn" or "user" or "role" or "snapshot", ..] or ["lease", not ("grant" or "revoke")] =>
+            ExplicitTimeout(flags) is not null,
         _ => true,
     };
+
+    public static TimeSpan? ExplicitTimeout(FlagSet flags) =>
+        flags.IsSet(ConnectionFlags.CommandTimeout) && flags.Get(ConnectionFlags.CommandTimeout) is { Ticks: > 0 } timeout
+            ? timeout : null;
 }
