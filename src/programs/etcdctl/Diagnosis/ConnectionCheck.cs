@@ -104,8 +104,9 @@ internal sealed class ConnectionCheck(CredentialFlags names)
         }
         catch (OperationCanceledException)
         {
-            return $"the port accepts connections, but nothing responds within {s_limit.TotalSeconds} s: the member may hang, or "
-                + "wait for a quorum after its start, in which case its log names the missing voters";
+            return $"the port accepts connections, but nothing responds within {s_limit.TotalSeconds} s: a load balancer may not "
+                + "reach the member, or it may hang, or wait for a quorum after its start, in which case its log names the "
+                + "missing voters";
         }
         catch (IOException error)
         {

@@ -132,7 +132,8 @@ internal sealed class JoinHostMonitor(JoinSettings settings, Member member, IJoi
     private Concern[] FindFullLearners(ClusterView view) =>
         settings.StaysLearner && view.Members.Count - view.Voters.Length >= Math.Max(_options.MaxLearners, 1)
             ? [new Concern(ConcernKind.CannotRejoin, 0, "Learners with --join-as-learner use up the learner limit, so no "
-                + "member can join, or rejoin after a lost disk. Raise --max-learners on all members")]
+                + "member can join, or rejoin after a lost disk. Raise --max-learners on all members, unless one runs etcd 3.4 "
+                + "or 3.5; then remove a replica before you add a member")]
             : [];
 
     private Concern[] FindRisingVersion(ClusterView view) =>

@@ -58,6 +58,7 @@ public sealed class TracingTests : IDisposable
 
     [Theory]
     [InlineData(":")]
+    [InlineData("dns:127.0.0.1:")]
     [InlineData("dns:///127.0.0.1:")]
     [InlineData("http://127.0.0.1:")]
     public async Task The_address_of_the_collector_may_lack_a_host_or_have_a_scheme(string beforePort) =>

@@ -61,6 +61,8 @@ internal sealed class Tracing : IDisposable
     {
         ["dns" or "passthrough", ['/', '/', '/', .. var address]] => $"http://{address}",
         [_, ['/', ..]] => target,
+        ["dns" or "passthrough", var address] when address.Contains(':', StringComparison.Ordinal) => $"http://{address}",
+        ["unix", _] => target,
         _ => $"http://{target}",
     };
 
