@@ -31,6 +31,8 @@ internal sealed class SpareLearnerData(IFileSystem files, string dataDirectory, 
 
     public string AsidePath => $"{dataDirectory}/{AsideFolder}";
 
+    public bool HasAside => files.DirectoryExists(AsidePath);
+
     /// <summary>A separate log stays on its own disk. A copy to the other one might not fit, and would not be atomic.</summary>
     private string AsideLog => Path.GetFullPath(logDirectory) == Path.GetFullPath($"{_record.Directory}/wal")
         ? $"{AsidePath}/member/wal" : $"{logDirectory}/{AsideFolder}";
@@ -54,18 +56,28 @@ internal sealed class SpareLearnerData(IFileSystem files, string dataDirectory, 
         FinishDiscarding();
     }
 
-    /// <summary>Moves the data to <see cref="AsidePath"/>, in place of an earlier copy.</summary>
-    public void SetAside()
+    /// <summary>
+    /// Moves the data to <see cref="AsidePath"/>, in place of an earlier copy. If that is of another cluster, it may be the last
+    /// one, so it stays. The present data, which a majority continues, is then deleted, and the result is false.
+    /// </summary>
+    public bool SetAside()
     {
+        if (HasAside && !HasAsideOf(_record.Lineage.Read()))
+        {
+            Discard();
+            return false;
+        }
+
         DeleteAside();
         _record.Spare.Write(Moving);
         FinishDiscarding();
+        return true;
     }
 
     /// <summary>
     /// Whether data was set aside, and a cluster of this lineage continues it. Other data may be the last copy.
     /// </summary>
-    public bool HasAsideOf(Lineage? cluster) => files.DirectoryExists(AsidePath)
+    public bool HasAsideOf(Lineage? cluster) => HasAside
         && new MemberMarkerFiles(files, AsidePath).Lineage.Read() is var own
         && (own is null ? cluster is null : cluster is not null && !Lineage.Differ(own, cluster));
 
@@ -73,7 +85,7 @@ internal sealed class SpareLearnerData(IFileSystem files, string dataDirectory, 
     public void DeleteAside()
     {
         Clear(AsideLog, IsLog, target: null);
-        if (files.DirectoryExists(AsidePath))
+        if (HasAside)
         {
             files.DeleteDirectory(AsidePath);
             files.SyncDirectory(dataDirectory);

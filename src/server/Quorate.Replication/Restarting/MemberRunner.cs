@@ -122,9 +122,8 @@ internal sealed class MemberRunner(TimeProvider time)
                 log.Warn("this member is not needed; it has deleted its copy, and waits as a spare");
                 break;
             case RetryReason.Released:
-                data.SetAside();
-                log.Warn("this member was replaced or drained; it has set its data aside, and waits as a spare",
-                    ("path", data.AsidePath));
+                string fate = data.SetAside() ? "set its data aside" : "deleted its data, to keep that of an earlier cluster";
+                log.Warn($"this member was replaced or drained; it has {fate}, and waits as a spare", ("path", data.AsidePath));
                 break;
             case RetryReason.HandedOver:
                 data.Discard();

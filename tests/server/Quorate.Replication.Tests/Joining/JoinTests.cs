@@ -89,6 +89,23 @@ public sealed class JoinTests
         _joining.Join(added);
 
         Assert.Equal(!isSameCluster, added.Disk.Mount().DirectoryExists("/data/former-member"));
+        Assert.Equal(!isSameCluster, added.Lines.Exists(line => line.StartsWith("warn keeping the", StringComparison.Ordinal)));
+    }
+
+    [Fact]
+    public void Data_that_is_set_aside_does_not_replace_that_of_another_cluster()
+    {
+        _cluster.Until(() => _cluster.RunningMachines.All(each => each.Running.Lineage is { IsComplete: true }));
+        (MemberOptions options, Lineage earlier) = (_cluster[0].Running.Options, _cluster[0].Running.Lineage! with { Run = 1 });
+        _cluster[0].Stop();
+        options.Files.CreateDurableDirectory("/data/former-member/member");
+        LineageFile kept = new MemberMarkerFiles(options.Files, "/data/former-member").Lineage;
+        kept.Write(earlier);
+
+        SpareLearnerData.In(options).SetAside();
+
+        Assert.Equal(earlier.Run, kept.Read()!.Run);
+        Assert.False(options.Files.FileExists(options.DatabasePath));
     }
 
     [Fact]
