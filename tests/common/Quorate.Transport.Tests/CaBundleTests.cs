@@ -14,10 +14,12 @@ public sealed class CaBundleTests
     [InlineData("UTF-16", 2, false)]
     [InlineData("UTF-16 with a mark", 2, false)]
     [InlineData("trusted", 2, false)]
+    [InlineData("without a line break before it", 2, false)]
     [InlineData("a request", 1, false)]
     [InlineData("trusted, with settings", 1, true)]
     [InlineData("without one character", 1, true)]
     [InlineData("without one line", 1, true)]
+    [InlineData("with a line twice", 1, true)]
     [InlineData("without its first line", 1, true)]
     [InlineData("without its last line", 1, true)]
     public void An_appended_CA_is_read_or_reported(string form, int count, bool hasDamage)
@@ -34,13 +36,15 @@ public sealed class CaBundleTests
             "a request" => PemEncoding.WriteUtf8("CERTIFICATE REQUEST"u8, second.RawData),
             "without one character" => Encoding.ASCII.GetBytes(text.Remove(90, 1)),
             "without one line" => Encoding.ASCII.GetBytes(text.Remove(text.IndexOf('\n') + 66, 65)),
+            "with a line twice" => Encoding.ASCII.GetBytes(text.Insert(text.IndexOf('\n'), "\n" + text.Split('\n')[1])),
             "without its first line" => Encoding.ASCII.GetBytes(text[text.IndexOf('\n')..]),
             "without its last line" => Encoding.ASCII.GetBytes(text[..text.IndexOf("-----END", StringComparison.Ordinal)]),
             _ => Encoding.ASCII.GetBytes(text),
         };
+        string end = form == "without a line break before it" ? "" : "\n";
 
         (X509Certificate2Collection found, bool isDamaged) =
-            PemFile.Authorities("ca.crt", [.. Encoding.ASCII.GetBytes(first.ExportCertificatePem() + "\n"), .. addition]);
+            PemFile.Authorities("ca.crt", [.. Encoding.ASCII.GetBytes(first.ExportCertificatePem() + end), .. addition]);
 
         Assert.Equal(((string[])["CN=first", "CN=second"])[..count], found.Select(each => each.Subject));
         Assert.Equal(hasDamage, isDamaged);

@@ -79,7 +79,7 @@ internal static class PemFile
     public static (X509Certificate2Collection Found, bool HasDamage) Authorities(string path, byte[] content)
     {
         string text = DecodeBundle(content);
-        var plain = new StringBuilder();
+        var all = new X509Certificate2Collection();
         for (ReadOnlySpan<char> rest = text; PemEncoding.TryFind(rest, out PemFields found); rest = rest[found.Location.End..])
         {
             byte[] data = Convert.FromBase64String(rest[found.Base64Data].ToString());
@@ -87,11 +87,11 @@ internal static class PemFile
                 && (rest[found.Label] is CertificateLabel
                     || (rest[found.Label] is $"TRUSTED {CertificateLabel}" && length == data.Length)))
             {
-                plain.AppendLine(PemEncoding.WriteString(CertificateLabel, data));
+                AddIfSound(all, data);
             }
         }
 
-        X509Certificate2Collection all = Certificates(path, plain.Length > 0 ? Encoding.ASCII.GetBytes($"{plain}") : content);
+        all = all.Count > 0 ? all : Certificates(path, content);
 
         // Each certificate has its label twice, and a damaged one at least once.
         return (all, text.AsSpan().Count($"{CertificateLabel}---") > 2 * all.Count);
@@ -205,10 +205,23 @@ internal static class PemFile
 
     /// <summary>
     /// Decodes a file to which others may have been appended, each in its own encoding. PEM is ASCII, so it suffices to drop
-    /// their byte order marks and the zero bytes of UTF-16.
+    /// their byte order marks and the zero bytes of UTF-16, and to supply a missing final line break.
     /// </summary>
     private static string DecodeBundle(byte[] content) => Decode(content).Replace("\0", "").Replace('\uFEFF', '\n')
-        .Replace("\u00EF\u00BB\u00BF", "\n").Replace("\u00FF\u00FE", "\n").Replace("\u00FE\u00FF", "\n");
+        .Replace("\u00EF\u00BB\u00BF", "\n").Replace("\u00FF\u00FE", "\n").Replace("\u00FE\u00FF", "\n")
+        .Replace("----------BEGIN", "-----\n-----BEGIN");
+
+    private static void AddIfSound(X509Certificate2Collection all, byte[] data)
+    {
+        try
+        {
+            all.ImportFromPem(PemEncoding.WriteString(CertificateLabel, data));
+        }
+        catch (CryptographicException)
+        {
+            // The caller notices the damage by counting the labels.
+        }
+    }
 
     /// <summary>Returns the labels of all PEM blocks in a text.</summary>
     private static List<string> Labels(string text)
