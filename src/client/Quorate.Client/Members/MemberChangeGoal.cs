@@ -56,7 +56,7 @@ internal sealed class MemberChangeGoal(string? oldMember, string? newName, IEnum
         if (NewIn(cluster) is { Name.Length: > 0 } found && Name is not null && found.Name != Name)
         {
             throw new ArgumentException($"{string.Join(',', found.PeerUrls)} is the peer URL of {found.Name}, not of {Name}. "
-                + $"Choose another URL, or give {found.Name} as the name of the new member if it is that");
+                + $"Choose another URL, or, if {found.Name} is the new member, give its name");
         }
 
         if (NewIn(cluster) is { IsLearner: false, ClientUrls.Count: > 0 } voter)
