@@ -189,7 +189,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         CancellationToken cancellation) =>
         Task.FromResult(peerUrls.Select(url => _network.Reach(machine.Number, NumberOf(url)))
             .Select(peer => peer is { IsPaused: false } ? peer.Describe(Member?.Id) : null)
-            .FirstOrDefault(answer => answer is not null));
+            .OfType<RemoteCluster>().Select(answer => machine.AnswersLikeGo ? answer with { Lineage = null } : answer)
+            .FirstOrDefault());
 
     /// <summary>Also accepts the peer URL that this machine derives from the client URL of another one.</summary>
     private int NumberOf(string url) => url.StartsWith("http://127.", StringComparison.Ordinal)
@@ -346,7 +347,8 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 
     private bool IsPaused => machine.IsPaused;
 
-    private Lineage? Lineage => _handler?.Lineage;
+    /// <summary>Go etcd neither sends nor reads a lineage.</summary>
+    private Lineage? Lineage => machine.AnswersLikeGo ? null : _handler?.Lineage;
 
     internal void Stop()
     {

@@ -28,7 +28,9 @@ public sealed partial class SimulatedRun
         }
         while (Leader().Member!.Keyspace.Revision != expected.Revision);
 
-        var restored = new ClusterOfMachines(_cluster.Settings, new Random(_random.Next()), trace: null);
+        // No member imitates Go etcd here, because only a lineage reveals the mistakes below.
+        var restored =
+            new ClusterOfMachines(_cluster.Settings with { ComparesKeys = false }, new Random(_random.Next()), trace: null);
         for (int count = _random.Next(2) == 0 ? 1 : 3; count > 0; count--)
         {
             restored.AddMachine();
