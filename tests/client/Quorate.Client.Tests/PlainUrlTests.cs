@@ -59,6 +59,16 @@ public sealed class PlainUrlTests
     }
 
     [Fact]
+    public void A_silent_plain_URL_is_a_fault_if_another_one_answers()
+    {
+        var cluster = new ModelCluster(3);
+        cluster[3].IsRunning = false;
+        using EtcdClient client = Connect(cluster, token: null);
+
+        Assert.Equal(ConcernKind.MemberDown, Assert.Single(cluster.Run(client.GetVerdictAsync)!.Concerns).Kind);
+    }
+
+    [Fact]
     public void An_interceptor_counts_as_a_login_because_it_may_add_credentials()
     {
         ModelCluster cluster = WithPlainLastMember(new(3));

@@ -74,8 +74,9 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             >= Majority.Of(_list.Members.Count(each => !each.IsLearner));
         ulong leader = isConfirmed && _list.Members.Any(each => each.ID == named) ? named : 0;
         Contact[] heard = [.. strays.SelectMany(each => ContactsOf(each, leader))];
-        var verdict = new ClusterVerdict([.. _list.Members.Select(each => Observe(each, answers, heard, leader))], leader != 0,
-            alarms);
+        bool reachesPlain = answers.Count > callable.Count;
+        var verdict = new ClusterVerdict([.. _list.Members.Select(each => Observe(each, answers, heard, leader, reachesPlain))],
+            leader != 0, alarms);
         return new ClusterObservation(_list.Header.ClusterId, source.Report?.History ?? 0, verdict, callable)
         {
             Statuses = answers.ToDictionary(each => each.Id, each => each.Status),
@@ -111,7 +112,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             ? [new Contact { MemberId = sender, IsConnected = true, Report = report }, .. report.Contacts] : [];
     }
 
-    private MemberObservation Observe(Member member, List<Answer> answers, Contact[] heard, ulong leader)
+    /// <param name="reachesPlain">Whether some plain URL has answered, so that the silence of another is a fault.</param>
+    private MemberObservation Observe(Member member, List<Answer> answers, Contact[] heard, ulong leader, bool reachesPlain)
     {
         Answer? own = answers.Find(each => each.Id == member.ID);
         StatusResponse? status = own?.Status;
@@ -142,7 +144,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             condition)
         {
             IsLeader = member.ID == leader,
-            LacksTls = client.Endpoints.Resolver.RefusesAll(member.ClientURLs),
+            LacksTls = !reachesPlain && client.Endpoints.Resolver.RefusesAll(member.ClientURLs),
             JoinUrls = client.Endpoints.Resolver.JoinUrlsOf(member.ClientURLs, member.PeerURLs),
             Waiting = _waiting.FirstOrDefault(host => host.PeerUrls.Intersect(member.PeerURLs).Any()),
             HasDiverged = own is { HasDiverged: true },

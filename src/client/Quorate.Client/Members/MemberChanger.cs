@@ -350,15 +350,18 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     private bool HasLastingSilence(MemberObservation member) =>
         IsLasting || (member.Condition == MemberCondition.Down && member.LastContact >= s_patience);
 
-    /// <summary>Calls a voter that answered when the cluster's state was last read, preferably the leader.</summary>
+    /// <summary>
+    /// Calls a voter that answered when the cluster's state was last read, preferably the leader. If a load balancer has led only
+    /// to a learner, the call goes to the client's own endpoints.
+    /// </summary>
     /// <param name="avoided">A member that is called only if no other voter has answered.</param>
     private Task<T> CallAsync<T>(MemberObservation? avoided, Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call)
     {
-        MemberObservation target = Verdict.Members.Where(each => each is { IsLearner: false, Condition: MemberCondition.Running })
-            .Where(each => _look.Urls.ContainsKey(each.Id))
-            .OrderBy(each => each == avoided).ThenByDescending(each => each.IsLeader).FirstOrDefault()
-            ?? throw new EtcdException(StatusCode.Unavailable, "no voter in the cluster responds");
-        return observer.Calls.CallAsync(_look.Urls[target.Id], call, cancellation);
+        string? url = Verdict.Members
+            .Where(each => each is { IsLearner: false, Condition: MemberCondition.Running } && _look.Urls.ContainsKey(each.Id))
+            .OrderBy(each => each == avoided).ThenByDescending(each => each.IsLeader)
+            .Select(each => _look.Urls[each.Id]).FirstOrDefault();
+        return observer.Calls.CallAsync(url, call, cancellation);
     }
 
     private static string Describe(MemberObservation member) =>
