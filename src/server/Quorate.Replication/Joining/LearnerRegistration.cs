@@ -131,7 +131,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
             data.DeleteAside();
             log.Info("deleted the data that this host had set aside, because it takes a new copy", ("path", data.AsidePath));
         }
-        else if (data.HasAside)
+        else if (data.MeasureAside() > 0)
         {
             log.Warn("keeping the data that this host had set aside, because it may be the last copy of an earlier cluster",
                 ("path", data.AsidePath), ("remedy", "move it to another disk or delete it, before this one fills up"));

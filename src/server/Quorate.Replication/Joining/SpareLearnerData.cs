@@ -31,8 +31,6 @@ internal sealed class SpareLearnerData(IFileSystem files, string dataDirectory, 
 
     public string AsidePath => $"{dataDirectory}/{AsideFolder}";
 
-    public bool HasAside => files.DirectoryExists(AsidePath);
-
     /// <summary>A separate log stays on its own disk. A copy to the other one might not fit, and would not be atomic.</summary>
     private string AsideLog => Path.GetFullPath(logDirectory) == Path.GetFullPath($"{_record.Directory}/wal")
         ? $"{AsidePath}/member/wal" : $"{logDirectory}/{AsideFolder}";
@@ -62,7 +60,7 @@ internal sealed class SpareLearnerData(IFileSystem files, string dataDirectory, 
     /// </summary>
     public bool SetAside()
     {
-        if (HasAside && !HasAsideOf(_record.Lineage.Read()))
+        if (MeasureAside() > 0 && !HasAsideOf(_record.Lineage.Read()))
         {
             Discard();
             return false;
@@ -77,7 +75,7 @@ internal sealed class SpareLearnerData(IFileSystem files, string dataDirectory, 
     /// <summary>
     /// Whether data was set aside, and a cluster of this lineage continues it. Other data may be the last copy.
     /// </summary>
-    public bool HasAsideOf(Lineage? cluster) => HasAside
+    public bool HasAsideOf(Lineage? cluster) => files.DirectoryExists(AsidePath)
         && new MemberMarkerFiles(files, AsidePath).Lineage.Read() is var own
         && (own is null ? cluster is null : cluster is not null && !Lineage.Differ(own, cluster));
 
@@ -85,7 +83,7 @@ internal sealed class SpareLearnerData(IFileSystem files, string dataDirectory, 
     public void DeleteAside()
     {
         Clear(AsideLog, IsLog, target: null);
-        if (HasAside)
+        if (files.DirectoryExists(AsidePath))
         {
             files.DeleteDirectory(AsidePath);
             files.SyncDirectory(dataDirectory);

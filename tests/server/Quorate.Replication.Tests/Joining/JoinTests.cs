@@ -81,7 +81,7 @@ public sealed class JoinTests
     {
         VirtualMember added = _cluster.AddMachine("d");
         IFileSystem files = added.Disk.Mount();
-        files.CreateDurableDirectory("/data/former-member/member");
+        WriteFormerDatabase(files);
         _cluster.Until(() => _cluster.RunningMachines.All(each => each.Running.Lineage is { IsComplete: true }));
         Lineage lineage = _cluster[0].Running.Lineage!;
         new MemberMarkerFiles(files, "/data/former-member").Lineage.Write(isSameCluster ? lineage : lineage with { Run = 1 });
@@ -92,19 +92,21 @@ public sealed class JoinTests
         Assert.Equal(!isSameCluster, added.Lines.Exists(line => line.StartsWith("warn keeping the", StringComparison.Ordinal)));
     }
 
-    [Fact]
-    public void Data_that_is_set_aside_does_not_replace_that_of_another_cluster()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Data_that_is_set_aside_replaces_the_folder_of_another_cluster_only_if_its_database_is_gone(bool isGone)
     {
         _cluster.Until(() => _cluster.RunningMachines.All(each => each.Running.Lineage is { IsComplete: true }));
-        (MemberOptions options, Lineage earlier) = (_cluster[0].Running.Options, _cluster[0].Running.Lineage! with { Run = 1 });
+        (MemberOptions options, Lineage own) = (_cluster[0].Running.Options, _cluster[0].Running.Lineage!);
         _cluster[0].Stop();
-        options.Files.CreateDurableDirectory("/data/former-member/member");
+        WriteFormerDatabase(options.Files, length: isGone ? 0 : 1);
         LineageFile kept = new MemberMarkerFiles(options.Files, "/data/former-member").Lineage;
-        kept.Write(earlier);
+        kept.Write(own with { Run = 1 });
 
         SpareLearnerData.In(options).SetAside();
 
-        Assert.Equal(earlier.Run, kept.Read()!.Run);
+        Assert.Equal(isGone ? own.Run : 1, kept.Read()!.Run);
         Assert.False(options.Files.FileExists(options.DatabasePath));
     }
 
@@ -481,5 +483,12 @@ public sealed class JoinTests
         Assert.All(_cluster.RunningMachines, machine => Assert.Equal("acknowledged", _cluster.Get(machine, "key")));
         Assert.Equal(names, Members.Select(member => member.Name).Order());
         Assert.DoesNotContain(Members, member => member.IsLearner);
+    }
+
+    private static void WriteFormerDatabase(IFileSystem files, int length = 1)
+    {
+        files.CreateDurableDirectory("/data/former-member/member/snap");
+        using IFile database = files.Open("/data/former-member/member/snap/db", OpenMode.Create);
+        database.SetLength(length);
     }
 }
