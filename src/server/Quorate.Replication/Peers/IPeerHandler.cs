@@ -31,6 +31,9 @@ public interface IPeerHandler
     /// <summary>Called when a peer reports that this member was removed from the cluster. The member verifies that.</summary>
     void ReportRemoved();
 
+    /// <inheritdoc cref="ReportRemoved()"/>
+    internal void ReportRemoved(ulong reporter) => ReportRemoved();
+
     /// <summary>Called for a peer's <see cref="IPeerTransport.AnnounceRemovalAsync"/>.</summary>
     internal Task ReceiveRemovalNoticeAsync(bool isWithdrawn) => Task.CompletedTask;
 

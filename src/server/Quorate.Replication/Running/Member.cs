@@ -337,7 +337,10 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public void ReportSnapshot(ulong id, bool failed) =>
         _local.Inbox.Post(new LoopEvent(failed ? LoopEventKind.SnapshotFailed : LoopEventKind.SnapshotSent, id));
 
-    public void ReportRemoved() => _local.Supervisor.Observe("removal", _parts.Removal.EndIfConfirmedAsync());
+    public void ReportRemoved() => ((IPeerHandler)this).ReportRemoved(reporter: 0);
+
+    void IPeerHandler.ReportRemoved(ulong reporter) =>
+        _local.Supervisor.Observe("removal", _parts.Removal.EndIfConfirmedAsync(reporter));
 
     Task IPeerHandler.ReceiveRemovalNoticeAsync(bool isWithdrawn) => RemovalNotice.ReceiveAsync(_local, isWithdrawn);
 

@@ -310,7 +310,7 @@ internal sealed class Peer : IAsyncDisposable
 
         if (response.StatusCode == removed)
         {
-            _transport.Handler.ReportRemoved();
+            _transport.Handler.ReportRemoved(Id);
         }
 
         CheckLineage(PeerHeaders.LineageOf(response));

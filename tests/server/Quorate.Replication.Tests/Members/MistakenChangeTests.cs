@@ -1,5 +1,6 @@
 using Quorate.Protocol;
 using Quorate.Server.Membership;
+using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
 
@@ -43,6 +44,23 @@ public sealed class MistakenChangeTests
         cluster.RunFor(TimeSpan.FromSeconds(2));
 
         Assert.All(cluster.Machines, machine => cluster.Put(machine, "key", machine.Name));
+    }
+
+    /// <summary>The list of a Go member that has yet to apply an addition looks like one after the removal.</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void The_list_of_a_Go_member_confirms_only_a_removal_that_it_has_reported_itself(bool hasReported)
+    {
+        VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
+        IMember member = cluster[0].Running;
+        (cluster[1].ImitatesGo, cluster[1].ReportedMember) = (true, each => each.Id == member.Id ? each with { Id = 1 } : each);
+
+        ((IPeerHandler)member).ReportRemoved(cluster[2].Running.Id);
+        ((IPeerHandler)member).ReportRemoved(cluster[hasReported ? 1 : 2].Running.Id);
+        cluster.RunFor(TimeSpan.FromSeconds(2));
+
+        Assert.Equal(hasReported, cluster[0].Lines.Exists(line => line.Contains("member was removed", StringComparison.Ordinal)));
     }
 
     [Theory]

@@ -62,7 +62,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             SimulatedTransport? peer = _network.Reach(machine.Number, to);
             if (peer?._handler?.IsRemoved(own) ?? _network.HasStranger(to))
             {
-                ReportRemoved(own);
+                ReportRemoved(own, reporter: id);
             }
             else
             {
@@ -363,7 +363,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         {
             if (handler.IsRemoved(message.From))
             {
-                _network.Reach(machine.Number, from)?.ReportRemoved(message.From);
+                _network.Reach(machine.Number, from)?.ReportRemoved(message.From, reporter: message.To);
                 return;
             }
 
@@ -409,11 +409,11 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         }
     }
 
-    private void ReportRemoved(ulong id)
+    private void ReportRemoved(ulong id, ulong reporter)
     {
         if (machine.Member?.Id == id)
         {
-            machine.Do(() => _handler?.ReportRemoved());
+            machine.Do(() => _handler?.ReportRemoved(reporter));
         }
     }
 

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
@@ -30,7 +31,9 @@ internal sealed class RemovalCheck(MemberContext local)
 
     private readonly TimeProvider _time = local.Options.Time;
     private readonly MemberLogger _log = local.Log;
-    private int _isChecking;
+
+    /// <summary>The peers whose reports are being checked. A false reporter must not crowd out a true one.</summary>
+    private readonly ConcurrentDictionary<ulong, bool> _checking = [];
     private bool _isReportedReleased;
 
     /// <summary>
@@ -58,26 +61,27 @@ internal sealed class RemovalCheck(MemberContext local)
 
     /// <summary>
     /// Ends the member if the other members confirm a report that it was removed. Any web server at a wrong peer URL can cause
-    /// such a report, many times a second, so reports during a check and shortly after it are ignored.
+    /// such a report, many times a second, so its further ones during a check and shortly after it are ignored.
     /// </summary>
-    public async Task EndIfConfirmedAsync()
+    /// <param name="reporter">The peer at whose URL the report was made; 0 if that is unknown.</param>
+    public async Task EndIfConfirmedAsync(ulong reporter)
     {
         // Ignore reports while this member carries out a forced recovery. Its former peers stay connected until their removals
         // are applied, and what they say about the old cluster no longer applies.
         bool isRecovering = local.Options.ForceNewCluster && !local.IsReady;
-        if (local.Lifetime.IsRemoved || isRecovering || Interlocked.Exchange(ref _isChecking, 1) != 0)
+        if (local.Lifetime.IsRemoved || isRecovering || !_checking.TryAdd(reporter, true))
         {
             return;
         }
 
         try
         {
-            bool isConfirmed = await IsConfirmedAsync(isFinal: false, local.Ending).ConfigureAwait(false);
+            bool isConfirmed = await IsConfirmedAsync(reporter, local.Ending).ConfigureAwait(false);
             await (isConfirmed ? EndAsync(TimeSpan.Zero) : _time.PauseAsync(s_retryInterval, local.Ending)).ConfigureAwait(false);
         }
         finally
         {
-            Volatile.Write(ref _isChecking, 0);
+            _checking.TryRemove(reporter, out _);
         }
     }
 
@@ -89,7 +93,7 @@ internal sealed class RemovalCheck(MemberContext local)
     public async Task CheckAfterFileErrorAsync()
     {
         if (!WasRemoved && (local.Cluster.Removed.Contains(local.Id)
-            || await IsConfirmedAsync(isFinal: true, CancellationToken.None).ConfigureAwait(false)))
+            || await IsConfirmedAsync(reporter: 0, CancellationToken.None).ConfigureAwait(false)))
         {
             WasRemoved = true;
             _log.Warn("server error", ("error", Reason));
@@ -176,16 +180,20 @@ internal sealed class RemovalCheck(MemberContext local)
     }
 
     /// <summary>Whether a member of this cluster, or of a forced recovery of it, knows of the removal.</summary>
-    /// <param name="isFinal">Whether the member exits on this evidence alone, without waiting for a majority.</param>
-    private async Task<bool> IsConfirmedAsync(bool isFinal, CancellationToken cancellation)
+    private async Task<bool> IsConfirmedAsync(ulong reporter, CancellationToken cancellation)
     {
         PeerAnswer[] answers = await local.AskOthersAsync(local.Cluster.Sorted, cancellation).ConfigureAwait(false);
-        IsReplaced |= answers.Any(each => HasReplaced(each.Member, each.Cluster));
+        if (answers.Any(each => HasReplaced(each.Member, each.Cluster)))
+        {
+            IsReplaced = true;
+        }
 
         // A Quorate peer must say that it has removed this member. A member of etcd does not tell a removed id from an unknown
-        // one (its StatusOfAsker is null), so its list lacks this member also if it has not applied the addition yet.
+        // one (its StatusOfAsker is null), so its list lacks this member also if it has not applied the addition yet. That list
+        // therefore confirms only its own report. Without a reporter, it takes a majority.
         return IsReplaced || answers.Any(answer => Omits(answer) && answer.Cluster!.StatusOfAsker == MemberIdStatus.Removed)
-            || (isFinal ? Array.FindAll(answers, each => !each.Member.IsLearner).HasMajority(GoOmits) : answers.Any(GoOmits));
+            || (reporter == 0 ? Array.FindAll(answers, each => !each.Member.IsLearner).HasMajority(GoOmits)
+                : answers.Any(each => each.Member.Id == reporter && GoOmits(each)));
 
         bool GoOmits(PeerAnswer answer) => Omits(answer) && answer.Cluster!.StatusOfAsker is null;
     }
