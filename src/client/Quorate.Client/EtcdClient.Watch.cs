@@ -28,7 +28,7 @@ public partial class EtcdClient
     /// </exception>
     public virtual IAsyncEnumerable<WatchBatch> WatchAsync(KeyRange range, WatchOptions? options = null,
         CancellationToken cancellation = default) =>
-        WatchAsync(range, options ?? new WatchOptions(), WatchPurpose.Events, cancellation);
+        WatchAsync(range, options ?? new WatchOptions(), follows: false, cancellation);
 
     /// <summary>
     /// Starts a watch. When the method returns, a member has confirmed the watch. The watch returns all changes after
@@ -95,15 +95,14 @@ public partial class EtcdClient
     /// restored.
     /// </summary>
     internal IAsyncEnumerable<WatchBatch> FollowAsync(KeyRange range, WatchOptions options, CancellationToken cancellation) =>
-        WatchAsync(range, options, WatchPurpose.Lock, cancellation);
+        WatchAsync(range, options, follows: true, cancellation);
 
-    internal async IAsyncEnumerable<WatchBatch> WatchAsync(KeyRange range, WatchOptions options, WatchPurpose purpose,
+    private async IAsyncEnumerable<WatchBatch> WatchAsync(KeyRange range, WatchOptions options, bool follows,
         [EnumeratorCancellation] CancellationToken cancellation)
     {
-        bool follows = purpose == WatchPurpose.Lock;
         using var reader = new WatchReader(this, ToRequest(range, options), cancellation)
         {
-            Purpose = purpose,
+            Purpose = follows ? WatchPurpose.Lock : WatchPurpose.Events,
             Group = !follows && options.StartRevision > 0 ? StreamGroup.CatchingUp : StreamGroup.Settled,
             StartLimit = follows ? null : StartLimit,
             Continuity = follows ? null : new WatchResumeCheck(this, range),

@@ -1,6 +1,8 @@
 using System.Collections.Concurrent;
 using Google.Protobuf;
 using Grpc.Core;
+using Quorate.Client;
+using Quorate.Etcdctl.Commands;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 
@@ -13,58 +15,67 @@ public sealed class MirrorCommandTests
     private static readonly int[] s_revisions = [.. Enumerable.Range(2, 32)];
 
     [Fact]
-    public async Task A_mirror_with_a_slow_destination_survives_the_compaction_of_its_source()
+    public async Task A_mirror_receives_all_changes_and_resumes_a_broken_watch_while_its_destination_is_stalled()
     {
         var source = new Source();
-        var destination = new Destination(source.Compacted.Task);
+        var destination = new Destination(source.Delivered.Task);
         await using FakeServer server = await FakeServer.StartAsync(source, destination);
 
-        (_, _, string error) = await InProcessEtcdctl.RunAsync(
-            [$"--endpoints={server.Endpoint}", "--dial-timeout=1m", "make-mirror", "--rev=2", server.Endpoint]);
+        (_, _, string error) = await InProcessEtcdctl
+            .RunAsync([$"--endpoints={server.Endpoint}", "make-mirror", "--rev=2", server.Endpoint])
+            .WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken);
 
         Assert.Equal(s_revisions.Select(revision => $"{revision}"), destination.Keys);
-        Assert.DoesNotContain("compacted", error);
+        Assert.Contains("compacted", error);
     }
 
-    /// <summary>Sends all changes to the first watch, and then cancels it. For later watches, they are compacted.</summary>
+    [Fact]
+    public async Task The_read_ahead_stops_at_its_limit_and_continues_when_a_batch_is_consumed()
+    {
+        int read = 0;
+        var change = new Client.WatchEvent(false, new(new byte[1], new byte[1 << 20], 1, 1, 1, 0), null);
+        IAsyncEnumerable<WatchBatch> watch =
+            AsyncEnumerable.Range(0, 100).Select(_ => new WatchBatch(Interlocked.Increment(ref read), [change]));
+        int consumed = 0;
+
+        await foreach (WatchBatch batch in new WatchReadAhead(limit: 5 << 20).ReadAsync(watch))
+        {
+            Assert.InRange(Volatile.Read(ref read) - consumed, consumed == 0 ? 5 : 1, 5);
+            Assert.Equal(++consumed, batch.Revision);
+        }
+
+        Assert.Equal(100, consumed);
+    }
+
+    /// <summary>Ends each stream after the changes that it asks for. A watch that needs none of them is compacted.</summary>
     private sealed class Source : Watch.WatchBase
     {
-        public TaskCompletionSource Compacted { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        public TaskCompletionSource Delivered { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
         public override async Task Watch(IAsyncStreamReader<WatchRequest> requestStream,
             IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context)
         {
             await requestStream.MoveNext();
-            long id = requestStream.Current.CreateRequest.WatchId;
+            WatchCreateRequest request = requestStream.Current.CreateRequest;
             await SendAsync(new() { Created = true });
-            if (Compacted.Task.IsCompleted)
+            if (request.StartRevision > s_revisions[^1])
             {
-                await SendAsync(new() { Canceled = true, CompactRevision = s_revisions[^1] });
-                return;
+                await SendAsync(new() { Canceled = true, CompactRevision = request.StartRevision + 1 });
+                Delivered.SetResult();
+
+                // Ending the call now would reset the stream, and the client could lose responses that it has not read yet.
+                await requestStream.ReadAllAsync().CountAsync();
             }
 
-            try
+            ByteString value = ByteString.CopyFrom(new byte[1 << 20]);
+            foreach (int revision in s_revisions.Where(revision => revision >= request.StartRevision))
             {
-                ByteString value = ByteString.CopyFrom(new byte[1 << 20]);
-                foreach (int revision in s_revisions)
-                {
-                    ByteString key = ByteString.CopyFromUtf8($"{revision}");
-                    var pair = new KeyValue { Key = key, Value = value, ModRevision = revision };
-                    await SendAsync(new() { Events = { new Event { Kv = pair } } });
-                }
-
-                await SendAsync(new() { Canceled = true, CancelReason = "enough" });
-            }
-            finally
-            {
-                Compacted.SetResult();
+                var pair = new KeyValue { Key = ByteString.CopyFromUtf8($"{revision}"), Value = value, ModRevision = revision };
+                await SendAsync(new() { Events = { new Event { Kv = pair } } });
             }
 
-            // Ending the call now would reset the stream, and the client could lose responses that it has not read yet.
-            await requestStream.ReadAllAsync().CountAsync();
-
-            Task SendAsync(WatchResponse response) =>
-                responseStream.WriteAsync(new(response) { WatchId = id, Header = new() { Revision = s_revisions[^1] } });
+            Task SendAsync(WatchResponse response) => responseStream.WriteAsync(
+                new(response) { WatchId = request.WatchId, Header = new() { Revision = s_revisions[^1] } });
         }
     }
 

@@ -9,10 +9,4 @@ internal enum WatchPurpose
     Events,
     Cache,
     Lock,
-
-    /// <summary>
-    /// Like <see cref="Events"/>, but the watch keeps receiving while its reader is slow, until the client's memory for watches
-    /// is full. A mirror often lags, and could not resume once its source is compacted.
-    /// </summary>
-    Mirror,
 }

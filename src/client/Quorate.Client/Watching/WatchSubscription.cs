@@ -340,8 +340,8 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
             Deliver(batch, isBacklog);
         }
 
-        // A slow reader's watch leaves its stream, and is reopened when the reader has taken everything. Watches of caches,
-        // locks and mirrors stay, because their owners would have to read their state again.
+        // A slow reader's watch leaves its stream, and is reopened when the reader has taken everything. Watches of caches and
+        // locks stay, because their owners would have to read their state again.
         if (isSlow && purpose == WatchPurpose.Events)
         {
             Lose(watch, nextGroup: CatchingUp);

@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using Quorate.Client;
-using Quorate.Client.Watching;
 using Quorate.CommandLine;
 using Quorate.Tools;
 
@@ -59,11 +58,7 @@ internal static class MirrorCommand
 
         await using EtcdClient destination =
             await context.ConnectToDestinationAsync(context.Arguments[0], Destination).ConfigureAwait(false);
-
-        // A mirror that lags reads ahead, so that a compaction does not end it. The rest of the heap is for decoding and garbage.
-        int readAhead = int.CreateSaturating(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4);
-        await using EtcdClient source =
-            await context.ConnectAsync(adjust: options => options with { WatchBufferBytes = readAhead }).ConfigureAwait(false);
+        await using EtcdClient source = await context.ConnectAsync().ConfigureAwait(false);
         string to = context.Flags.Get(s_destPrefix);
         bool hasNone = context.Flags.Get(s_noDestPrefix);
         if (to.Length > 0 && hasNone)
@@ -91,8 +86,9 @@ internal static class MirrorCommand
             revision++;
         }
 
-        var options = new WatchOptions { StartRevision = revision };
-        await foreach (WatchBatch batch in source.WatchAsync(range, options, WatchPurpose.Mirror, CancellationToken.None)
+        // The rest of the heap is for decoding and garbage.
+        var ahead = new WatchReadAhead(Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4, 2L << 30));
+        await foreach (WatchBatch batch in ahead.ReadAsync(source.WatchAsync(range, new() { StartRevision = revision }))
             .ConfigureAwait(false))
         {
             foreach (IGrouping<long, WatchEvent> changes in batch.Events.GroupBy(change => change.Pair.ModRevision))
