@@ -35,15 +35,20 @@ public sealed class CommandTimeoutTests
 
     /// <summary>The unit that checks the settings of a drain relies on this.</summary>
     [Theory]
-    [InlineData("user", "list")]
-    [InlineData("check", "perf")]
-    public async Task The_variable_ends_a_command_that_finds_no_member(string group, string command)
+    [InlineData("user list", ExitCodes.Error)]
+    [InlineData("role get r", ExitCodes.Error)]
+    [InlineData("txn", ExitCodes.Error)]
+    [InlineData("lease list", ExitCodes.BadConnection)]
+    [InlineData("lease timetolive 1", ExitCodes.BadConnection)]
+    [InlineData("lease keep-alive --once 1", ExitCodes.BadConnection)]
+    [InlineData("check perf", ExitCodes.Error)]
+    public async Task The_variable_ends_a_command_that_finds_no_member(string command, int expected)
     {
         (int code, _, string error) = await InProcessEtcdctl
-            .RunAsync([Nowhere, group, command], environment: ("ETCDCTL_COMMAND_TIMEOUT", "10ms"))
+            .RunAsync([Nowhere, .. command.Split(' ')], input: "\n\n\n", environment: ("ETCDCTL_COMMAND_TIMEOUT", "10ms"))
             .WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken);
 
-        Assert.Equal(ExitCodes.Error, code);
+        Assert.Equal(expected, code);
         Assert.Contains("context deadline exceeded: unix:missing.sock", error);
     }
 

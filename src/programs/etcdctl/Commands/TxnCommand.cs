@@ -104,8 +104,7 @@ internal static class TxnCommand
         Prompt(context, prompts, "failure requests (get, put, del):");
         request.Failure.AddRange(Section(ParseRequest));
         TxnResponse response = await client.CallAsync((calls, options) =>
-            new KV.KVClient(calls).TxnAsync(request, options), isRead: false,
-            timeout: TimeSpan.FromDays(1)).ConfigureAwait(false);
+            new KV.KVClient(calls).TxnAsync(request, options), isRead: false).ConfigureAwait(false);
         Printer printer = context.Printer;
         printer.Print(response, () => PrintSimple(printer, response), json => json.Txn(response),
             () => PrintFields(printer, response));
