@@ -69,6 +69,16 @@ public sealed class PlainUrlTests
     }
 
     [Fact]
+    public void A_plain_URL_that_members_share_like_localhost_shows_no_fault()
+    {
+        var cluster = new ModelCluster(3);
+        cluster[3].ClientUrls = cluster[2].ClientUrls;
+        using EtcdClient client = Connect(cluster, token: null);
+
+        Assert.Contains("cannot be asked", Assert.Single(cluster.Run(client.GetVerdictAsync)!.Concerns).Text);
+    }
+
+    [Fact]
     public void An_interceptor_counts_as_a_login_because_it_may_add_credentials()
     {
         ModelCluster cluster = WithPlainLastMember(new(3));

@@ -62,8 +62,9 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         ulong[] covered = [.. callable.Keys, .. strays.Select(each => each.Header.MemberId),
             .. answers.SelectMany(each => each.Contacts).Concat(strays.SelectMany(each => each.Contacts))
                 .Select(each => each.MemberId)];
-        answers.AddRange(await AskPlainAsync(_list.Members.ExceptBy(covered, each => each.ID), cancellation)
-            .ConfigureAwait(false));
+        Answer[] plain =
+            await AskPlainAsync(_list.Members.ExceptBy(covered, each => each.ID), cancellation).ConfigureAwait(false);
+        answers.AddRange(plain);
         IEnumerable<string> alarms = ((string[])["NOSPACE", "CORRUPT"])
             .Where(alarm => source.Status.Errors.Any(text => text.Contains($"alarm:{alarm}", StringComparison.Ordinal)));
 
@@ -74,8 +75,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             >= Majority.Of(_list.Members.Count(each => !each.IsLearner));
         ulong leader = isConfirmed && _list.Members.Any(each => each.ID == named) ? named : 0;
         Contact[] heard = [.. strays.SelectMany(each => ContactsOf(each, leader))];
-        bool reachesPlain = answers.Count > callable.Count;
-        var verdict = new ClusterVerdict([.. _list.Members.Select(each => Observe(each, answers, heard, leader, reachesPlain))],
+        var verdict = new ClusterVerdict([.. _list.Members.Select(each => Observe(each, answers, heard, leader, plain))],
             leader != 0, alarms);
         return new ClusterObservation(_list.Header.ClusterId, source.Report?.History ?? 0, verdict, callable)
         {
@@ -112,8 +112,11 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             ? [new Contact { MemberId = sender, IsConnected = true, Report = report }, .. report.Contacts] : [];
     }
 
-    /// <param name="reachesPlain">Whether some plain URL has answered, so that the silence of another is a fault.</param>
-    private MemberObservation Observe(Member member, List<Answer> answers, Contact[] heard, ulong leader, bool reachesPlain)
+    /// <param name="plain">
+    /// The answers from plain URLs. They make the silence of other such URLs a fault, but prove nothing about a member that
+    /// advertises the same one, such as localhost.
+    /// </param>
+    private MemberObservation Observe(Member member, List<Answer> answers, Contact[] heard, ulong leader, Answer[] plain)
     {
         Answer? own = answers.Find(each => each.Id == member.ID);
         StatusResponse? status = own?.Status;
@@ -144,7 +147,8 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             condition)
         {
             IsLeader = member.ID == leader,
-            LacksTls = !reachesPlain && client.Endpoints.Resolver.RefusesAll(member.ClientURLs),
+            LacksTls = client.Endpoints.Resolver.RefusesAll(member.ClientURLs)
+                && plain.All(each => each != own && member.ClientURLs.Contains(each.Url!)),
             JoinUrls = client.Endpoints.Resolver.JoinUrlsOf(member.ClientURLs, member.PeerURLs),
             Waiting = _waiting.FirstOrDefault(host => host.PeerUrls.Intersect(member.PeerURLs).Any()),
             HasDiverged = own is { HasDiverged: true },
@@ -311,12 +315,12 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
     /// Asks for the status of those members that have only plain URLs, as behind a load balancer that ends TLS. Go etcd does not
     /// report on its peers, so nothing else shows that they run. No other call leaves TLS, and this one carries no credentials.
     /// </summary>
-    private async Task<IEnumerable<Answer>> AskPlainAsync(IEnumerable<Member> members, CancellationToken cancellation)
+    private async Task<Answer[]> AskPlainAsync(IEnumerable<Member> members, CancellationToken cancellation)
     {
         Answer?[] answers = await Task.WhenAll(members
             .Where(member => !client.MaySendCredentials && client.Endpoints.Resolver.RefusesAll(member.ClientURLs))
             .SelectMany(member => member.ClientURLs, TryAskAsync)).ConfigureAwait(false);
-        return answers.OfType<Answer>().DistinctBy(each => each.Id);
+        return [.. answers.OfType<Answer>().DistinctBy(each => each.Id)];
 
         async Task<Answer?> TryAskAsync(Member member, string url)
         {
