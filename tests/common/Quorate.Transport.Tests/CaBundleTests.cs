@@ -50,6 +50,33 @@ public sealed class CaBundleTests
         Assert.Equal(hasDamage, isDamaged);
     }
 
+    /// <summary>Each letter is a CA. One in lower case has lost a line.</summary>
+    [Theory]
+    [InlineData("A", "aB", "A")]
+    [InlineData("A", "AbC", "AC")]
+    [InlineData("AB", "B", "B")]
+    [InlineData("AbC", "bC", "C")]
+    public void New_damage_in_a_reloaded_file_removes_no_CA(string before, string after, string trusted)
+    {
+        Dictionary<char, string> texts = "ABC".ToDictionary(name => name, name =>
+        {
+            using X509Certificate2 ca = Create($"{name}");
+            return ca.ExportCertificatePem() + "\n";
+        });
+        string path = Path.GetTempFileName();
+        Write(before);
+        var trust = CertificateTrust.FromFile(path);
+
+        Write(after);
+
+        Assert.Equal(trusted, string.Concat(trust.ReadConfigured()!.Certificates.Select(each => each.Subject[^1])));
+        Assert.Equal(trusted == before, trust.Error is not null);
+        File.Delete(path);
+
+        void Write(string names) => File.WriteAllText(path, string.Concat(names.Select(name => texts.GetValueOrDefault(name)
+            ?? texts[char.ToUpperInvariant(name)].Remove("-----BEGIN CERTIFICATE-----\n".Length + 65, 65))));
+    }
+
     private static X509Certificate2 Create(string name)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);

@@ -51,6 +51,13 @@ internal sealed class CertificateTrust
             }
 
             (X509Certificate2Collection found, bool hasDamage) = PemFile.Authorities(path, content);
+
+            // New damage may have hit a CA that is in use. Damage that was there before must not prevent the removal of a CA.
+            if (hasDamage && last is { IsIncomplete: false } && !last.Certificates.All(found.Contains))
+            {
+                throw new PemException($"{path} has a damaged certificate");
+            }
+
             return new TrustAnchors(found) { IsIncomplete = hasDamage };
         }));
 
