@@ -134,7 +134,8 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         else if (data.MeasureAside() > 0)
         {
             log.Warn("keeping the data that this host had set aside, because it may be the last copy of an earlier cluster",
-                ("path", data.AsidePath), ("remedy", "move it to another disk or delete it, before this one fills up"));
+                ("path", data.AsidePath), ("remedy", "move it to another disk or delete it, before this one fills up; with "
+                    + $"--wal-dir, also the folder {SpareLearnerData.AsideFolder} there"));
         }
 
         if (_candidacy is not null)
