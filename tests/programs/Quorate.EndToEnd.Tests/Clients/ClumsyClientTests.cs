@@ -168,7 +168,7 @@ public sealed class ClumsyClientTests(ClumsyClientTests.Running running) : IClas
         public async ValueTask InitializeAsync()
         {
             await File.WriteAllTextAsync(_program,
-                $"#!/bin/sh\nulimit -n 600\nDOTNET_GCHeapHardLimit=0x40000000 exec {Programs.Etcd} \"$@\"\n");
+                $"#!/bin/sh\nulimit -n 600\nDOTNET_GCHeapHardLimit={1 << 30:x} exec {Programs.Etcd} \"$@\"\n");
             File.SetUnixFileMode(_program, UnixFileMode.UserRead | UnixFileMode.UserExecute);
 
             // Long timeouts keep a busy machine from causing an election.
