@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Client.Watching;
 using Quorate.Protocol;
@@ -174,6 +175,20 @@ public sealed class WatchProtocolTests : IAsyncLifetime
         await stream.PutAsync(1, new string('k', 2000), 11);
         WatchCreateRequest again = await (await _watches.NextAsync()).AcceptAsync(11);
         Assert.Equal((true, 11), (again.Fragment, again.StartRevision));
+    }
+
+    [Fact]
+    public async Task A_message_that_does_not_fit_into_memory_is_fetched_in_fragments_and_ends_the_watch_if_they_do_not_either()
+    {
+        await using EtcdClient roomy = _client;
+        _client = new EtcdClient(roomy.Options with { WrapHandler = inner => new HugeWatchResponses(inner) });
+        Task<EtcdWatch> starting = StartAsync("k");
+        Assert.False((await (await _watches.NextAsync()).AcceptAsync(10)).Fragment);
+        Assert.True((await (await _watches.NextAsync()).AcceptAsync(10)).Fragment);
+
+        EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => starting);
+        Assert.Equal((StatusCode.ResourceExhausted, "a response of the watch does not fit into the memory of this client"),
+            (error.Code, error.Message));
     }
 
     [Theory]
@@ -366,5 +381,23 @@ public sealed class WatchProtocolTests : IAsyncLifetime
             return task.IsCompleted;
         });
         return await task;
+    }
+
+    /// <summary>Announces a message that is longer than any array, so its allocation fails at once.</summary>
+    private sealed class HugeWatchResponses(HttpMessageHandler inner) : DelegatingHandler(inner)
+    {
+        protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellation)
+        {
+            HttpResponseMessage response = await base.SendAsync(request, cancellation);
+            if (request.RequestUri!.AbsolutePath == "/etcdserverpb.Watch/Watch")
+            {
+                response.Content = new ByteArrayContent([0, 0x7f, 0xff, 0xff, 0xff])
+                {
+                    Headers = { ContentType = response.Content.Headers.ContentType },
+                };
+            }
+
+            return response;
+        }
     }
 }

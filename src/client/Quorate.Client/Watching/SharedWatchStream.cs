@@ -186,6 +186,12 @@ internal sealed class SharedWatchStream
                 response.Events.Clear();
             }
         }
+        catch (Exception error) when ((error is RpcException call ? call.Status.DebugException : error) is OutOfMemoryException)
+        {
+            // This message is too large, like one above the receive limit. After a plain resumption, it would only be sent again.
+            failure = new RpcException(new Status(StatusCode.ResourceExhausted,
+                "a response of the watch does not fit into the memory of this client", error));
+        }
         catch (Exception error)
         {
             failure = error as RpcException ?? new RpcException(new Status(StatusCode.Unavailable, error.Message, error));
