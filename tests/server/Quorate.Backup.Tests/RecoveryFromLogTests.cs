@@ -8,12 +8,14 @@ using Quorate.Server.Replication;
 
 namespace Quorate.Backup.Tests;
 
-/// <summary>Tests "etcdutl recover" for a lone member that has lost its database.</summary>
+/// <summary>Tests "etcdutl recover" for a lone member whose log has no matching database.</summary>
 public sealed class RecoveryFromLogTests : IDisposable
 {
     private const string PeerUrl = "http://localhost:2380";
 
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-recovery-").FullName;
+    private string _snapshotCount = "5";
+    private string _token = "etcd-cluster";
 
     public void Dispose() => Directory.Delete(_folder, recursive: true);
 
@@ -51,6 +53,22 @@ public sealed class RecoveryFromLogTests : IDisposable
         Assert.Contains("cannot be rebuilt", Assert.Throws<BackupException>(() => DamageAndRead("new", damage)).Message);
     }
 
+    /// <summary>With frequent snapshots, the foreign log begins at one whose file is not beside the database.</summary>
+    [Theory]
+    [InlineData("5")]
+    [InlineData("10000")]
+    public async Task Recover_and_check_refuse_the_log_of_another_cluster(string snapshotCount)
+    {
+        _snapshotCount = snapshotCount;
+        await WriteAsync("own", keysBefore: 0);
+        _token = "another";
+        await WriteAsync("other", keysBefore: 0);
+        await WriteAsync("other", keysBefore: 20);
+
+        Assert.All([true, false], salvages => Assert.Contains("belong to different clusters", Assert.Throws<BackupException>(
+            () => DataDirectoryReader.Read($"{_folder}/own", $"{_folder}/other/member/wal", TimeSpan.Zero, salvages)).Message));
+    }
+
     private DirectoryReport DamageAndRead(string name, string damage)
     {
         string path = $"{_folder}/{name}/member/snap/db";
@@ -74,7 +92,7 @@ public sealed class RecoveryFromLogTests : IDisposable
             ListenPeerUrls = ["http://127.0.0.1:0"],
             AdvertisePeerUrls = [PeerUrl],
             InitialCluster = $"default={PeerUrl}",
-            Flags = { ["unsafe-no-fsync"] = "true", ["snapshot-count"] = "5" },
+            Flags = { ["unsafe-no-fsync"] = "true", ["snapshot-count"] = _snapshotCount, ["initial-cluster-token"] = _token },
         });
         await using var client =
             new EtcdClient(Patient.Options with { Endpoints = server.ClientUrls });

@@ -188,7 +188,7 @@ internal sealed class SharedWatchStream
         }
         catch (Exception error) when ((error is RpcException call ? call.Status.DebugException : error) is OutOfMemoryException)
         {
-            // This message is too large, like one above the receive limit. After a plain resumption, it would only be sent again.
+            // Treat the message like one above the receive limit, because a plain resumption would only fetch it again.
             failure = new RpcException(new Status(StatusCode.ResourceExhausted,
                 "a response of the watch does not fit into the memory of this client", error));
         }

@@ -51,6 +51,18 @@ internal static class MembershipReplay
             && stored.Sorted.All(member => member.IsLearner != voters.Contains(member.Id));
     }
 
+    /// <summary>
+    /// Whether a log names members, but none that the database lists or has removed. A database knows every member that its log
+    /// had up to the database's index, even if it does not know its own member yet. Clusters with equal ids cannot be told apart.
+    /// </summary>
+    /// <param name="own">The id of the member that has written the log.</param>
+    public static bool IsOfAnotherCluster(ClusterView stored, ulong own, WalSnapshot start, IEnumerable<Entry> entries)
+    {
+        ulong[] named = [.. start.ConfState?.Voters ?? [], .. ChangedMembers(entries).SelectMany(ids => ids)];
+        return named.Length > 0 && stored.Members.Count > 0
+            && named.Append(own).All(id => stored.StatusOf(id) == MemberIdStatus.Unlisted);
+    }
+
     /// <summary>Restores the membership at the database's index when a member restarts.</summary>
     /// <param name="snapshot">The snapshot before the first entry of the log; null if the log is complete.</param>
     public static void Restore(ClusterStore cluster, Backend backend, Snapshot? snapshot, IReadOnlyList<Entry> entries)

@@ -114,6 +114,7 @@ public sealed record DirectoryReport
     /// <param name="wal">The directory of the write-ahead log; null for the one in the data directory.</param>
     /// <exception cref="StorageException">The log, the database or a necessary snapshot file is damaged or missing.</exception>
     /// <exception cref="FormatException">The log or the database contains data that etcd does not write.</exception>
+    /// <exception cref="IOException">The log and the database belong to different clusters.</exception>
     public static DirectoryReport Read(IFileSystem databases, string path, string? wal)
     {
         LocalFileSystem files = LocalFileSystem.Instance;
@@ -130,6 +131,13 @@ public sealed record DirectoryReport
         string database = start.Index > 0 && files.FileExists(received) ? received : $"{snapshots}/db";
         using Backend backend = Open(databases, database);
         DirectoryReport report = Of(path, backend, start, contents, (snapshot, IsComplete: !isLost));
+        if (MembershipReplay.IsOfAnotherCluster(report.Applied!, report.MemberId, start, contents.Entries))
+        {
+            // This is no damage that could be salvaged: a recovery would apply foreign writes to the database.
+            throw new IOException($"its database and the log {logs} have no member in common, so they belong to different "
+                + "clusters");
+        }
+
         if (isLost && !MembershipReplay.IsKnownWithoutDocument(report.Applied!, start,
             contents.Entries.Where(entry => entry.Index <= report.DatabaseIndex)))
         {
