@@ -10,6 +10,8 @@ namespace Quorate.Client.Tests;
 /// <summary>What a shared stream sends, and how it takes the responses of old members and of proxies.</summary>
 public sealed class WatchProtocolTests : IAsyncLifetime
 {
+    private const string NoMemory = "a message does not fit into the memory of this client";
+
     private static readonly TimeSpan s_check = TimeSpan.FromSeconds(5);
 
     private readonly DrivenWatches _watches = new();
@@ -187,8 +189,18 @@ public sealed class WatchProtocolTests : IAsyncLifetime
         Assert.True((await (await _watches.NextAsync()).AcceptAsync(10)).Fragment);
 
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => starting);
-        Assert.Equal((StatusCode.ResourceExhausted, "a response of the watch does not fit into the memory of this client"),
-            (error.Code, error.Message));
+        Assert.Equal((StatusCode.ResourceExhausted, NoMemory), (error.Code, error.Message));
+    }
+
+    [Fact]
+    public async Task A_watch_with_its_own_stream_ends_at_a_message_that_does_not_fit_into_memory()
+    {
+        await using var small = new EtcdClient(_client.Options with { WrapHandler = inner => new HugeWatchResponses(inner) });
+        using var reader = new WatchReader(small, new WatchCreateRequest(), CancellationToken.None);
+        Task<WatchResponse> reading = reader.ReadAsync();
+        await (await _watches.NextAsync()).AcceptAsync(10);
+
+        Assert.Equal(NoMemory, (await Assert.ThrowsAsync<EtcdException>(() => AdvanceUntilAsync(reading))).Message);
     }
 
     [Theory]

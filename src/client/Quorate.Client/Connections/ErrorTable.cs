@@ -29,6 +29,7 @@ internal static class ErrorTable
     {
         _ when CallFailure.FoundNoConnection(error) => ErrorTraits.Outage | ErrorTraits.Refused,
         _ when CallFailure.LostConnection(error) => ErrorTraits.Outage,
+        _ when CallFailure.RanOutOfMemory(error) => ErrorTraits.TooLarge,
         _ => Of(error.StatusCode, error.Status.Detail),
     };
 

@@ -39,6 +39,6 @@ internal enum ErrorTraits
     /// <summary>The request was refused because a configured limit is reached, or the member lacks memory.</summary>
     Shortage = (1 << 8) | Refused,
 
-    /// <summary>A request or a response exceeds the size limit of one side.</summary>
+    /// <summary>A request or a response exceeds the size limit of one side, or this client's free memory.</summary>
     TooLarge = 1 << 9,
 }

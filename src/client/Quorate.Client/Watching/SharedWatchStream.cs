@@ -186,12 +186,6 @@ internal sealed class SharedWatchStream
                 response.Events.Clear();
             }
         }
-        catch (Exception error) when ((error is RpcException call ? call.Status.DebugException : error) is OutOfMemoryException)
-        {
-            // Treat the message like one above the receive limit, because a plain resumption would only fetch it again.
-            failure = new RpcException(new Status(StatusCode.ResourceExhausted,
-                "a response of the watch does not fit into the memory of this client", error));
-        }
         catch (Exception error)
         {
             failure = error as RpcException ?? new RpcException(new Status(StatusCode.Unavailable, error.Message, error));
