@@ -148,8 +148,23 @@ public partial class EtcdClient
                 : Refusal(response.CancelReason);
         }
 
-        return response.Events.Count == 0 ? new WatchBatch(response.Header.Revision, [])
-            : new WatchBatch(response.Events[^1].Kv.ModRevision, [.. response.Events.Select(ToEvent)]);
+        return MoveToBatch(response);
+    }
+
+    /// <summary>
+    /// Removes each event from the response as it converts it. A revision cannot be split, so a mass deletion would otherwise be
+    /// in memory twice.
+    /// </summary>
+    internal static WatchBatch MoveToBatch(WatchResponse response)
+    {
+        var events = new WatchEvent[response.Events.Count];
+        for (int index = events.Length - 1; index >= 0; index--)
+        {
+            events[index] = ToEvent(response.Events[index]);
+            response.Events.RemoveAt(index);
+        }
+
+        return new WatchBatch(events.Length == 0 ? response.Header.Revision : events[^1].Pair.ModRevision, events);
     }
 
     internal static WatchCreateRequest ToRequest(KeyRange range, WatchOptions options)

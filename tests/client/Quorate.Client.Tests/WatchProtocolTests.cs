@@ -203,6 +203,19 @@ public sealed class WatchProtocolTests : IAsyncLifetime
         Assert.Equal(NoMemory, (await Assert.ThrowsAsync<EtcdException>(() => AdvanceUntilAsync(reading))).Message);
     }
 
+    [Fact]
+    public void The_events_of_a_batch_are_not_kept_in_its_response_too()
+    {
+        var response = new WatchResponse { Header = new ResponseHeader { Revision = 20 } };
+        response.Events.Add(Enumerable.Range(11, 3).Select(revision => new Event { Kv = new() { ModRevision = revision } }));
+
+        WatchBatch batch = EtcdClient.MoveToBatch(response);
+
+        Assert.Equal([11, 12, 13], batch.Events.Select(change => change.Pair.ModRevision));
+        Assert.Equal(13, batch.Revision);
+        Assert.Empty(response.Events);
+    }
+
     [Theory]
     [InlineData(10, false)]
     [InlineData(2000, true)]
