@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Client.Watching;
 using Quorate.Protocol;
@@ -10,8 +9,6 @@ namespace Quorate.Client.Tests;
 /// <summary>What a shared stream sends, and how it takes the responses of old members and of proxies.</summary>
 public sealed class WatchProtocolTests : IAsyncLifetime
 {
-    private const string NoMemory = "a message does not fit into the memory of this client";
-
     private static readonly TimeSpan s_check = TimeSpan.FromSeconds(5);
 
     private readonly DrivenWatches _watches = new();
@@ -180,27 +177,16 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_message_that_does_not_fit_into_memory_is_fetched_in_fragments_and_ends_the_watch_if_they_do_not_either()
+    public async Task A_watch_asks_for_fragments_after_a_message_did_not_fit_into_memory_and_outlasts_a_shortage()
     {
         await using EtcdClient roomy = _client;
-        _client = new EtcdClient(roomy.Options with { WrapHandler = inner => new HugeWatchResponses(inner) });
+        _client = new EtcdClient(roomy.Options with { WrapHandler = inner => new HugeWatchResponses(inner, streams: 2) });
         Task<EtcdWatch> starting = StartAsync("k");
         Assert.False((await (await _watches.NextAsync()).AcceptAsync(10)).Fragment);
-        Assert.True((await (await _watches.NextAsync()).AcceptAsync(10)).Fragment);
+        Assert.True((await (await _watches.NextAsync()).AcceptAsync(11)).Fragment);
 
-        EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => starting);
-        Assert.Equal((StatusCode.ResourceExhausted, NoMemory), (error.Code, error.Message));
-    }
-
-    [Fact]
-    public async Task A_watch_with_its_own_stream_ends_at_a_message_that_does_not_fit_into_memory()
-    {
-        await using var small = new EtcdClient(_client.Options with { WrapHandler = inner => new HugeWatchResponses(inner) });
-        using var reader = new WatchReader(small, new WatchCreateRequest(), CancellationToken.None);
-        Task<WatchResponse> reading = reader.ReadAsync();
-        await (await _watches.NextAsync()).AcceptAsync(10);
-
-        Assert.Equal(NoMemory, (await Assert.ThrowsAsync<EtcdException>(() => AdvanceUntilAsync(reading))).Message);
+        await (await AdvanceUntilAsync(_watches.NextAsync())).AcceptAsync(12);
+        Assert.Equal(12, (await starting).Revision);
     }
 
     [Fact]
@@ -408,13 +394,13 @@ public sealed class WatchProtocolTests : IAsyncLifetime
         return await task;
     }
 
-    /// <summary>Announces a message that is longer than any array, so its allocation fails at once.</summary>
-    private sealed class HugeWatchResponses(HttpMessageHandler inner) : DelegatingHandler(inner)
+    /// <summary>On the first streams, announces a message that is longer than any array, so its allocation fails.</summary>
+    private sealed class HugeWatchResponses(HttpMessageHandler inner, int streams) : DelegatingHandler(inner)
     {
         protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellation)
         {
             HttpResponseMessage response = await base.SendAsync(request, cancellation);
-            if (request.RequestUri!.AbsolutePath == "/etcdserverpb.Watch/Watch")
+            if (request.RequestUri!.AbsolutePath == "/etcdserverpb.Watch/Watch" && Interlocked.Decrement(ref streams) >= 0)
             {
                 response.Content = new ByteArrayContent([0, 0x7f, 0xff, 0xff, 0xff])
                 {

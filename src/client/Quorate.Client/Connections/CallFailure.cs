@@ -43,9 +43,6 @@ internal static class CallFailure
         && !FoundNoConnection(error) && Causes(error.Status.DebugException)
             .Any(cause => cause is IOException or SocketException or HttpRequestException or ObjectDisposedException);
 
-    /// <summary>Whether this process had no memory for a message. Fetching the same message again would fail again.</summary>
-    public static bool RanOutOfMemory(RpcException error) => error.Status.DebugException is OutOfMemoryException;
-
     /// <summary>Converts the error of a call to the exception that users of the library get.</summary>
     /// <param name="isRead">The call changes nothing, so <see cref="EtcdException.MayHaveHappened"/> is false.</param>
     /// <param name="request">The message that was sent, if it is known.</param>
@@ -87,25 +84,18 @@ internal static class CallFailure
         error.Trailers.GetValueBytes(EtcdException.AdviceTrailer) is { } advice ? Encoding.UTF8.GetString(advice) : null;
 
     /// <summary>
-    /// Converts an error that a member returned. The error for a compacted revision becomes an <c>EtcdCompactedException</c>, and
-    /// a lack of memory in this process is named; any other keeps its code, text and advice.
+    /// Converts an error that a member returned. The error for a compacted revision becomes an <c>EtcdCompactedException</c>; any
+    /// other keeps its code, text and advice.
     /// </summary>
-    public static EtcdException Translate(RpcException error, bool mayHaveHappened = false)
-    {
-        if (EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.Compacted)
-        {
-            return new EtcdCompactedException(0, error);
-        }
+    public static EtcdException Translate(RpcException error, bool mayHaveHappened = false) =>
+        EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.Compacted ? new EtcdCompactedException(0, error)
+            : new EtcdException(error.StatusCode, error.Status.Detail, error)
+            {
+                Advice = AdviceOf(error),
+                MayHaveHappened = mayHaveHappened,
 
-        Status status = RanOutOfMemory(error)
-            ? new Status(StatusCode.ResourceExhausted, "a message does not fit into the memory of this client") : error.Status;
-        return new EtcdException(status.StatusCode, status.Detail, error)
-        {
-            Advice = AdviceOf(error),
-            MayHaveHappened = mayHaveHappened,
-            IsTransient = error.Is(ErrorTraits.Transient),
-        };
-    }
+                IsTransient = error.Is(ErrorTraits.Transient),
+            };
 
     /// <summary>
     /// Finds the message that names the cause. It is usually that of the innermost exception. For a socket error, such as a

@@ -29,7 +29,9 @@ internal static class ErrorTable
     {
         _ when CallFailure.FoundNoConnection(error) => ErrorTraits.Outage | ErrorTraits.Refused,
         _ when CallFailure.LostConnection(error) => ErrorTraits.Outage,
-        _ when CallFailure.RanOutOfMemory(error) => ErrorTraits.TooLarge,
+
+        // Smaller messages may fit. The shortage may also pass, so it must not end a watch.
+        { Status.DebugException: OutOfMemoryException } => ErrorTraits.TooLarge | ErrorTraits.Resumable,
         _ => Of(error.StatusCode, error.Status.Detail),
     };
 
