@@ -1,4 +1,5 @@
 using Quorate.Http.Http2;
+using Quorate.Http.Rpc;
 using Quorate.Protocol;
 using static Quorate.Http.Tests.Calls;
 
@@ -55,6 +56,29 @@ public sealed class DrainTests : CallTestBase
         await CallAsync(1, Get, new RangeRequest { Limit = 1000 });
         await NextAsync(FrameType.Data);
         Assert.Equal((true, false), (Client.Server.HasWork(s_patience), Client.Server.HasWork(TimeSpan.Zero)));
+    }
+
+    [Theory]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    public async Task A_stream_whose_client_has_read_all_messages_so_far_counts_unless_it_is_endless(bool isEndless, bool counts)
+    {
+        var nextTurn = new TaskCompletionSource();
+        Service.AreLongLived = isEndless;
+        await BeginAsync(only: new StreamingGrpcMethod<PutRequest, PutRequest>(Echo, PutRequest.Parser.ParseFrom,
+            async (_, responses, _) =>
+            {
+                await responses.WriteAsync(new());
+                await nextTurn.Task;
+            }, _ => 0, (_, _) => { }, Service));
+        await CallAsync(1, Echo, new PutRequest());
+        await NextAsync(FrameType.Data);
+
+        Assert.Equal(counts, Client.Server.HasWork(s_patience));
+
+        nextTurn.SetResult();
+        Assert.Contains(StatusOk, await TrailersAsync(1));
+        Assert.False(Client.Server.HasWork(s_patience));
     }
 
     private async Task<byte[]> GetAndAwaitPingAsync(uint stream)

@@ -78,10 +78,10 @@ internal sealed class Http2Stream(Http2Connection connection, uint id, RequestHe
     /// <summary>
     /// Whether the server is working on the call and will finish it without further events, so that a shutdown should wait for
     /// it. That excludes a call whose response waits for the client (<c>Pending</c>), and a long-lived method. It also excludes a
-    /// streaming call or a plain HTTP request whose response has begun, because that may last for any time.
+    /// plain HTTP request whose response has begun, because that may last for any time.
     /// </summary>
     public bool IsInProgress => IsStarted && Pending is null && Call is not { AwaitsOtherCalls: true }
-        && !(Head.GrpcMethod is { } method ? method.IsLongLived || (method.IsStream && IsBegun) : IsBegun);
+        && !(Head.GrpcMethod?.IsLongLived ?? IsBegun);
 
     /// <summary>The ASP.NET side of a request that is not a gRPC call; otherwise null.</summary>
     public AspNetRequestAdapter? Exchange { get; set; }

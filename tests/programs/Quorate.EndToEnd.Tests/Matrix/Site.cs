@@ -39,6 +39,7 @@ internal sealed class Site(TestBed bed, string etcd) : IAsyncDisposable
             "--auto-compaction-retention=2m");
         Store = new Store(Servers, Cluster.Certificates);
         await Store.WriteBusyKeyAsync(1);
+        await Store.WriteListedKeysAsync();
         (string ca, string certificate, string key) = Cluster.Certificates.FilesOf("anonymous");
         await ApplicationHost.ShellAsync($"cp {ca} ca.pem; cp {certificate} client.crt; openssl pkey -in {key} -out client.key");
 

@@ -47,6 +47,10 @@ internal sealed class Store : IAsyncDisposable
     public Task WriteBusyKeyAsync(int bytes) =>
         CallAsync(to => to.Kv.PutAsync(new() { Key = s_busy, Value = ByteString.CopyFrom(new byte[bytes]) }, Soon));
 
+    /// <summary>Writes the keys that Go's application lists.</summary>
+    public Task WriteListedKeysAsync() => Task.WhenAll(Enumerable.Range(0, 40).Select(number => CallAsync(to => to.Kv.PutAsync(
+        new() { Key = ByteString.CopyFromUtf8($"/list/{number}"), Value = ByteString.CopyFrom(new byte[10_000]) }, Soon))));
+
     public Task WriteUnwatchedKeyAsync(int times) =>
         Parallel.ForAsync(0, times, new ParallelOptions { MaxDegreeOfParallelism = 50 }, async (_, _) =>
             await CallAsync(to => to.Kv.PutAsync(new() { Key = ByteString.CopyFromUtf8("unwatched") }, Soon)));

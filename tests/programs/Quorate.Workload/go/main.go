@@ -4,19 +4,27 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"log"
 	"math/rand"
 	"os"
 	"strings"
 	"time"
 
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/client/v3/concurrency"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
 )
 
 // The watches share one stream, so a large value fills its flow-control window.
 const watches = 16
+
+// The number of keys below /list/, which a streamed list delivers in several messages.
+const listed = 40
 
 func main() {
 	name, urls := os.Args[1], os.Args[2]
@@ -35,6 +43,9 @@ func main() {
 		// The client takes the members in turn. In a fixed rhythm, a faulty one could get only the reads, which it retries.
 		if rand.Intn(2) == 0 {
 			get(client, "/keys/"+name)
+		}
+		if rand.Intn(10) == 0 {
+			list(client)
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
@@ -57,6 +68,42 @@ func get(client *clientv3.Client, key string) {
 		fmt.Println("failed get:", err)
 	} else {
 		fmt.Println("get", response.Kvs[0].ModRevision)
+	}
+}
+
+// Lists as Kubernetes does: by RangeStream, which the client never retries, or else by Range.
+func list(client *clientv3.Client) {
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	count, err := streamList(ctx, client)
+	if status.Code(err) == codes.Unimplemented {
+		var response *clientv3.GetResponse
+		if response, err = client.Get(ctx, "/list/", clientv3.WithPrefix()); err == nil {
+			count = len(response.Kvs)
+		}
+	}
+	if err != nil || count != listed {
+		fmt.Println("failed list after", count, "keys:", err)
+	}
+}
+
+// This release of the library lacks the method. Its response has the same encoding as the result of a range in a transaction.
+func streamList(ctx context.Context, client *clientv3.Client) (count int, err error) {
+	stream, err := client.ActiveConnection().NewStream(ctx, &grpc.StreamDesc{ServerStreams: true},
+		"/etcdserverpb.KV/RangeStream", grpc.WaitForReady(true))
+	if err != nil {
+		return 0, err
+	}
+	// If the call has ended already, the next read returns its status.
+	_ = stream.SendMsg(&pb.RangeRequest{Key: []byte("/list/"), RangeEnd: []byte("/list0")})
+	for {
+		var part pb.ResponseOp
+		if err = stream.RecvMsg(&part); err == io.EOF {
+			return count, nil
+		} else if err != nil {
+			return count, err
+		}
+		count += len(part.GetResponseRange().GetKvs())
 	}
 }
 

@@ -32,8 +32,8 @@ internal sealed class GatewayCallContext : ClientCall
     }
 
     /// <summary>
-    /// This call's entry in the count of calls that a stopping server waits for. It is null for streams and for Lock and Campaign
-    /// calls, which are not in that count.
+    /// This call's entry in the count of calls that a stopping server waits for. It is null for long-lived calls, such as
+    /// watches and locks, which are not in that count.
     /// </summary>
     public ActiveGatewayCalls.Call? Work { get; init; }
 

@@ -83,8 +83,7 @@ internal sealed class JsonGateway
         MethodCallTelemetry recorder = method.Recorder;
         recorder.Started(version: null);
         Status status = ReadTimeout(http, out TimeSpan? timeout);
-        using (ActiveGatewayCalls.Call? work =
-            recorder is { IsUnary: true, IsLongLived: false } ? _context.GatewayWork.Begin() : null)
+        using (ActiveGatewayCalls.Call? work = recorder.IsLongLived ? null : _context.GatewayWork.Begin())
         {
             ConnectionCallMemory charges = _context.AccountFinder.ChargesOf(http);
             using var call = new GatewayCallContext(http, method.Method, charges, timeout, http.RequestAborted) { Work = work };
