@@ -25,6 +25,11 @@ public sealed partial class DependencyTests
         Assert.All(s_privateMembers, each => Assert.Contains($" {each.Test}(", tests));
     }
 
+    [Fact]
+    public void Every_gRPC_channel_is_guarded_against_messages_that_do_not_fit() => Assert.Equal(["GuardedChannel.cs"],
+        Checkout.Sources.Where(file => file.Text.Contains("GrpcChannel.ForAddress(", StringComparison.Ordinal))
+            .Select(file => Path.GetFileName(file.Path)));
+
     /// <summary>Decide by a type or a code instead. To improve a message, add a method to LibraryErrorRewriter.</summary>
     [Fact]
     public void Messages_of_exceptions_are_searched_only_for_the_errors_of_etcd() => Assert.Empty(

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Time.Testing;
 using Quorate.Client.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
+using Quorate.Tests.Pooling;
 
 namespace Quorate.Client.Tests;
 
@@ -177,6 +178,7 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     }
 
     [Fact]
+    [AuditsArrayPool]
     public async Task A_watch_asks_for_fragments_after_a_message_did_not_fit_into_memory_and_outlasts_a_shortage()
     {
         await using EtcdClient roomy = _client;

@@ -25,6 +25,16 @@ public sealed class CallEndingTests : CallTestBase
     }
 
     [Fact]
+    public async Task A_stream_whose_deadline_passes_within_a_message_is_reset_with_the_code_that_clients_take_for_that()
+    {
+        await BeginAsync(window: 2, only: Endless((_, responses, call) => responses.WriteAsync(new(), call.CancellationToken)));
+
+        await OpenAsync(1, Echo, ("grpc-timeout", "50m"));
+
+        Assert.Equal(Http2Error.Cancel, (Http2Error)(await NextAsync(FrameType.Reset)).Payload[3]);
+    }
+
+    [Fact]
     public async Task A_stream_without_memory_gets_a_GOAWAY_and_then_Unavailable_while_others_continue()
     {
         var finish = new TaskCompletionSource();

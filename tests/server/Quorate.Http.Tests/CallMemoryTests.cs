@@ -5,6 +5,7 @@ using Microsoft.Extensions.Time.Testing;
 using Quorate.Fairness;
 using Quorate.Http.Http2;
 using Quorate.Protocol;
+using Quorate.Tests.Pooling;
 using static Quorate.Http.Tests.Calls;
 
 namespace Quorate.Http.Tests;
@@ -12,6 +13,7 @@ namespace Quorate.Http.Tests;
 /// <summary>
 /// Requests and responses are charged to the memory budget, and a caller that uses too much memory does not affect others.
 /// </summary>
+[AuditsArrayPool]
 public sealed class CallMemoryTests : CallTestBase
 {
     private const int Limit = 2 << 20;

@@ -211,7 +211,7 @@ public sealed class CallTests : CallTestBase
         }
 
         (_, _, uint reset, byte[] error) = await NextAsync(FrameType.Reset);
-        Assert.Equal((stream, (uint)Http2Error.Internal), (reset, BinaryPrimitives.ReadUInt32BigEndian(error)));
+        Assert.Equal((stream, (uint)Http2Error.Cancel), (reset, BinaryPrimitives.ReadUInt32BigEndian(error)));
         await Eventually.HoldsAsync(() => Service.Running == 0);
     }
 

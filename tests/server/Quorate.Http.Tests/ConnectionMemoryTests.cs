@@ -1,11 +1,13 @@
 using Quorate.Fairness;
 using Quorate.Http.Http2;
 using Quorate.Server.Logging;
+using Quorate.Tests.Pooling;
 using static Quorate.Http.Tests.Calls;
 
 namespace Quorate.Http.Tests;
 
 /// <summary>The heap plan knows the memory that a connection keeps between calls.</summary>
+[AuditsArrayPool]
 public sealed class ConnectionMemoryTests : CallTestBase
 {
     private readonly HeapPlan _plan = new(() => 96 << 20);

@@ -4,11 +4,13 @@ using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
+using Quorate.Tests.Pooling;
 using static Quorate.Http.Tests.Calls;
 
 namespace Quorate.Http.Tests;
 
 /// <summary>The heap has no room for what an observer records about a large request.</summary>
+[AuditsArrayPool]
 public sealed class FailingObserverTests : CallTestBase
 {
     [Fact]

@@ -2,9 +2,11 @@ using System.Text;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Http.Http2;
+using Quorate.Tests.Pooling;
 
 namespace Quorate.Http.Tests;
 
+[AuditsArrayPool]
 public sealed class HandlerFailureTests : CallTestBase
 {
     [Theory]

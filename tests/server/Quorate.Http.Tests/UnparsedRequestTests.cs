@@ -1,11 +1,13 @@
 using Google.Protobuf;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
+using Quorate.Tests.Pooling;
 using static Quorate.Http.Tests.Calls;
 
 namespace Quorate.Http.Tests;
 
 /// <summary>The heap has no room to parse a large request.</summary>
+[AuditsArrayPool]
 public sealed class UnparsedRequestTests : CallTestBase
 {
     [Fact]

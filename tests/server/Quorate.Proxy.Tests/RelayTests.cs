@@ -18,10 +18,12 @@ using Quorate.Proxy.Hosting;
 using Quorate.Proxy.Metrics;
 using Quorate.Server.Hosting;
 using Quorate.Server.Logging;
+using Quorate.Tests.Pooling;
 
 namespace Quorate.Proxy.Tests;
 
 /// <summary>Tests large and many responses on their way through a proxy with a small memory budget.</summary>
+[AuditsArrayPool]
 public sealed class RelayTests : IAsyncDisposable
 {
     private const int Budget = 2 << 20;
@@ -79,6 +81,21 @@ public sealed class RelayTests : IAsyncDisposable
 
         Assert.Equal((StatusCode.Unavailable, 1), (error.StatusCode, _member.Ranges));
         Assert.Contains("REFUSED_STREAM", error.Status.Detail, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_stream_whose_member_is_lost_ends_with_the_code_that_clients_retry()
+    {
+        KV.KVClient keys = await StartAsync(mayRelay: true);
+        using AsyncServerStreamingCall<RangeStreamResponse> stream =
+            keys.RangeStream(new RangeRequest { CountOnly = true }, cancellationToken: Cancellation);
+        Assert.True(await stream.ResponseStream.MoveNext(Cancellation));
+
+        _member.Stopping.SetResult();
+
+        RpcException error = await Assert.ThrowsAsync<RpcException>(() => stream.ResponseStream.MoveNext(Cancellation));
+        Assert.Equal(StatusCode.Unavailable, error.StatusCode);
+        Assert.StartsWith("the connection was lost", error.Status.Detail, StringComparison.Ordinal);
     }
 
     [Theory]
@@ -213,6 +230,9 @@ public sealed class RelayTests : IAsyncDisposable
 
         public int Ranges { get; private set; }
 
+        /// <summary>Cuts off a stream that asks only for a count, which waits for this after its first message.</summary>
+        public TaskCompletionSource Stopping { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
         public override Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
         {
             Ranges++;
@@ -230,6 +250,12 @@ public sealed class RelayTests : IAsyncDisposable
             foreach (long size in (long[])[request.Limit, 1, request.Limit])
             {
                 await responseStream.WriteAsync(new() { RangeResponse = ListOf(size) }, context.CancellationToken);
+                if (request.CountOnly)
+                {
+                    await Stopping.Task;
+                    context.GetHttpContext().Abort();
+                    return;
+                }
             }
         }
     }

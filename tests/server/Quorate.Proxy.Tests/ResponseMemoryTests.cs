@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
@@ -16,22 +15,6 @@ public sealed class ResponseMemoryTests
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    /// <summary>Also checks that ResponseMemory keeps the replaced message, and that small messages are unchanged.</summary>
-    [Theory]
-    [InlineData(1)]
-    [InlineData(7)]
-    [InlineData(1 << 20)]
-    public async Task GatedStream_replaces_a_large_gRPC_message_with_a_placeholder(int size)
-    {
-        byte[] body = [.. Message(0), .. Message(20_000), .. Message(3), 0, 0];
-        using var memory = new ResponseMemory(_accounts.Create(), Cancellation);
-        await using var stream = new BudgetedResponseStream(new MemoryStream(body), memory);
-        var copy = new MemoryStream();
-        await stream.CopyToAsync(copy, size, Cancellation);
-        Assert.Equal([.. Message(0), .. LargeMessageParser.Placeholder.Span, .. Message(3), 0, 0], copy.ToArray());
-        Assert.Equal(Message(20_000)[5..], memory.TakeReceived());
-    }
-
     /// <summary>Also checks that a small response does not wait.</summary>
     [Fact]
     public async Task A_large_response_waits_until_an_earlier_response_frees_its_memory()
@@ -39,9 +22,9 @@ public sealed class ResponseMemoryTests
         Account account = _accounts.Create();
         using ResponseMemory first = new(account, Cancellation), second = new(account, Cancellation);
         using var third = new ResponseMemory(account, Cancellation);
-        await ReadPrefixAsync(first, 10 << 20);
-        Task waiting = ReadPrefixAsync(second, 10 << 20);
-        await ReadPrefixAsync(third, 100);
+        await ReceiveAsync(first, 10 << 20);
+        Task waiting = ReceiveAsync(second, 10 << 20);
+        Assert.Null(await ReceiveAsync(third, 100));
         Assert.False(waiting.IsCompleted);
         first.Release();
         await waiting;
@@ -52,7 +35,7 @@ public sealed class ResponseMemoryTests
     public async Task The_proxy_refuses_a_response_larger_than_its_whole_memory_budget_before_reading_the_body()
     {
         using var memory = new ResponseMemory(_accounts.Create(), Cancellation);
-        RpcException error = await Assert.ThrowsAsync<RpcException>(() => ReadPrefixAsync(memory, Budget));
+        RpcException error = await Assert.ThrowsAsync<RpcException>(() => ReceiveAsync(memory, Budget));
         Assert.Equal(StatusCode.ResourceExhausted, error.StatusCode);
     }
 
@@ -69,18 +52,6 @@ public sealed class ResponseMemoryTests
     [ModuleInitializer]
     internal static void LimitWindows() => UpstreamWindowSizes.LimitGrowth();
 
-    private static async Task ReadPrefixAsync(ResponseMemory memory, int size)
-    {
-        byte[] message = new byte[5 + size];
-        BinaryPrimitives.WriteInt32BigEndian(message.AsSpan(1), size);
-        await using var stream = new BudgetedResponseStream(new MemoryStream(message), memory);
-        await stream.ReadExactlyAsync(new byte[5], Cancellation);
-    }
-
-    private static byte[] Message(int size)
-    {
-        byte[] message = [.. Enumerable.Range(0, 5 + size).Select(number => (byte)number)];
-        BinaryPrimitives.WriteInt32BigEndian(message.AsSpan(1), size);
-        return message;
-    }
+    private static Task<byte[]?> ReceiveAsync(ResponseMemory memory, int size) =>
+        memory.TryReceiveAsync(new MemoryStream(new byte[size]), size, Cancellation);
 }

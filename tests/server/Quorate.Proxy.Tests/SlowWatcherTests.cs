@@ -9,6 +9,7 @@ using Quorate.Protocol.KeyValues;
 using Quorate.Proxy.Api;
 using Quorate.Proxy.Metrics;
 using Quorate.Proxy.Watching;
+using Quorate.Tests.Pooling;
 using Metadata = Grpc.Core.Metadata;
 
 namespace Quorate.Proxy.Tests;
@@ -16,6 +17,7 @@ namespace Quorate.Proxy.Tests;
 /// <summary>
 /// Tests when the gRPC proxy cancels a watcher to free memory. The watcher's client has read only part of a large response.
 /// </summary>
+[AuditsArrayPool]
 public sealed class SlowWatcherTests
 {
     private const int Limit = 32_000_000;

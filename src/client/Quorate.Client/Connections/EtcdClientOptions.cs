@@ -4,6 +4,7 @@ using Grpc.Core.Interceptors;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Quorate.Client.Connections;
+using Quorate.Client.Receiving;
 using Quorate.Transport;
 using Quorate.Transport.NameResolution;
 using Quorate.Transport.Proxies;
@@ -137,6 +138,9 @@ public sealed record EtcdClientOptions
 
     /// <summary>Puts a handler between gRPC and the HTTP connections to a member; null for none.</summary>
     internal Func<SocketsHttpHandler, HttpMessageHandler>? WrapHandler { get; init; }
+
+    /// <summary>Returns the budget for the responses to the call that the current asynchronous flow starts, if any.</summary>
+    internal Func<IResponseBudget?>? FindResponseBudget { get; init; }
 
     /// <summary>
     /// gRPC interceptors, of which the first is the outermost. They see each attempt of every call and stream, with its token and

@@ -1,7 +1,7 @@
 using System.Net.Sockets;
 using Grpc.Core;
 using Grpc.Core.Interceptors;
-using Grpc.Net.Client;
+using Quorate.Client.Receiving;
 using Quorate.Client.Telemetry;
 using Quorate.Protocol.Health;
 using Quorate.Transport;
@@ -50,8 +50,8 @@ internal sealed class MemberConnection
     {
         (_address, _options, _lost) = (address, options, lost);
         _security = new EndpointTls(options.Tls);
-        GrpcChannel? channel = options.Transport is null ? CreateChannel() : null;
-        _bareCalls = channel?.CreateCallInvoker() ?? options.Transport!.Connect(address);
+        GuardedChannel? channel = options.Transport is null ? CreateChannel() : null;
+        _bareCalls = channel?.Calls ?? options.Transport!.Connect(address);
         _calls = options.MaxSendBytes is { } limit ? _bareCalls.Intercept(new SendLimitInterceptor(limit)) : _bareCalls;
         _calls = _calls.Intercept([.. options.Interceptors]);
         _observedCalls = _calls.Intercept(new TelemetryInterceptor(address.Uri));
@@ -184,7 +184,7 @@ internal sealed class MemberConnection
 
     public NoConnectionException Silence() => new($"{_address.Uri.Authority} does not respond") { IsSilence = true };
 
-    private GrpcChannel CreateChannel()
+    private GuardedChannel CreateChannel()
     {
         var handler = new SocketsHttpHandler
         {
@@ -209,15 +209,9 @@ internal sealed class MemberConnection
             // The process has set a lower limit for all HTTP/2 windows, so keep the default size.
         }
 
-        return GrpcChannel.ForAddress(_address.Uri, new GrpcChannelOptions
-        {
-            HttpHandler = new DuplexRetryGuard(new ResponseActivityMonitor(_options.WrapHandler?.Invoke(handler) ?? handler)),
-            DisposeHttpClient = true,
-            MaxReceiveMessageSize = _options.MaxReceiveBytes,
-            MaxSendMessageSize = _options.MaxSendBytes,
-
-            // No LoggerFactory: gRPC would log several lines for each failed attempt, and this client retries many of them.
-        });
+        return new GuardedChannel(_address.Uri,
+            new DuplexRetryGuard(new ResponseActivityMonitor(_options.WrapHandler?.Invoke(handler) ?? handler)),
+            _options.MaxReceiveBytes, _options.MaxSendBytes, _options.FindResponseBudget);
     }
 
     private async ValueTask<Stream> DialAsync(CancellationToken cancellation)

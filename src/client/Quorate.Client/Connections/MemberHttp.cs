@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Grpc.Core;
-using Grpc.Net.Client;
+using Quorate.Client.Receiving;
 using Quorate.Protocol.Observing;
 using Quorate.Transport;
 using Quorate.Transport.Tls;
@@ -75,15 +75,14 @@ internal static class MemberHttp
     private static async Task<DocumentGetResponse?> CallAsync(ClusterConnection client, HttpConnector connector,
         EndpointAddress address, string path, CancellationToken cancellation)
     {
-        using var http = new HttpClient(connector.CreateHandler(address.Address, address.ServerName));
-        using var channel = GrpcChannel.ForAddress(address.Uri,
-            new GrpcChannelOptions { HttpClient = http, MaxReceiveMessageSize = MaxResponseBytes });
+        using var channel =
+            new GuardedChannel(address.Uri, connector.CreateHandler(address.Address, address.ServerName), MaxResponseBytes);
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         limit.CancelAfter(2 * client.Options.ConnectTimeout);
         Metadata headers = client.Token is { Length: > 0 } token ? [new("token", token)] : [];
         try
         {
-            return await new Documents.DocumentsClient(channel)
+            return await new Documents.DocumentsClient(channel.Calls)
                 .DocumentGetAsync(new DocumentGetRequest { Path = path }, headers, cancellationToken: limit.Token)
                 .ConfigureAwait(false);
         }

@@ -1,3 +1,5 @@
+using Quorate.Transport;
+
 namespace Quorate.Client.Connections;
 
 /// <summary>
@@ -36,18 +38,8 @@ internal sealed class ResponseActivityMonitor(HttpMessageHandler inner) : Delega
         return response;
     }
 
-    private sealed class Body(Stream body, Action heard) : Stream
+    private sealed class Body(Stream body, Action heard) : AsyncReadOnlyStream
     {
-        public override bool CanRead => true;
-
-        public override bool CanSeek => false;
-
-        public override bool CanWrite => false;
-
-        public override long Length => body.Length;
-
-        public override long Position { get => body.Position; set => body.Position = value; }
-
         /// <summary>
         /// Reports activity. gRPC always has one read pending, so the start of a new read means that the previous one has
         /// received data.
@@ -57,16 +49,6 @@ internal sealed class ResponseActivityMonitor(HttpMessageHandler inner) : Delega
             heard();
             return body.ReadAsync(buffer, cancellationToken);
         }
-
-        public override int Read(byte[] buffer, int offset, int count) => body.Read(buffer, offset, count);
-
-        public override void Flush() => body.Flush();
-
-        public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
-
-        public override void SetLength(long value) => throw new NotSupportedException();
-
-        public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
 
         protected override void Dispose(bool disposing)
         {

@@ -11,6 +11,12 @@ namespace Quorate.Http.Callers;
 /// <param name="timeout">The time from now until the deadline; null if there is none.</param>
 internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : ServerCallContext, IQueuedCall, IDisposable
 {
+    /// <summary>
+    /// Timers count in coarse ticks, and so can fire this much too early. A call must not be reset before its deadline, because
+    /// its client would report that as a cancellation.
+    /// </summary>
+    private static readonly TimeSpan s_timerTick = TimeSpan.FromMilliseconds(16);
+
     private CancellationTokenSource? _ended;
     private CancellationTokenSource? _stopping;
     private long _proposed;
@@ -62,7 +68,9 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     public long Start { get; } = Stopwatch.GetTimestamp();
 
     /// <summary>Whether the call was aborted, as when its client cancels it or disconnects, or its deadline has passed.</summary>
-    public bool IsCancelled => IsAborted || (timeout is not null && TimeLeft <= TimeSpan.Zero);
+    public bool IsCancelled => IsAborted || IsPastDeadline;
+
+    public bool IsPastDeadline => timeout is not null && TimeLeft <= TimeSpan.Zero;
 
     /// <summary>
     /// A token that is returned as the call's cancellation token instead of its own; the default value for none. It must be
@@ -211,7 +219,7 @@ internal abstract class ClientCall(CallMemory memory, TimeSpan? timeout) : Serve
     private CancellationTokenSource StartTimer()
     {
         var source = CancellationTokenSource.CreateLinkedTokenSource(Aborted);
-        source.CancelAfter(TimeSpan.FromTicks(Math.Max(TimeLeft.Ticks, 0)));
+        source.CancelAfter(IsPastDeadline ? TimeSpan.Zero : TimeSpan.FromTicks(Math.Max(TimeLeft.Ticks, 0)) + s_timerTick);
         if (Interlocked.CompareExchange(ref _ended, source, null) is not { } first)
         {
             return source;

@@ -82,7 +82,7 @@ internal sealed class AspNetRequestAdapter : IHttpResponseFeature, IHttpResponse
     /// </summary>
     public void Abort() => _body.Abort();
 
-    void IHttpRequestLifetimeFeature.Abort() => Reset((int)CallEnding.ResetOf(_stream.Head));
+    void IHttpRequestLifetimeFeature.Abort() => Reset((int)CallEnding.ResetOf(_stream));
 
     public void Reset(int errorCode)
     {

@@ -1,5 +1,5 @@
 using Quorate.Fairness;
-using Quorate.Http.Listening;
+using Quorate.Transport;
 
 namespace Quorate.Http.Http2;
 

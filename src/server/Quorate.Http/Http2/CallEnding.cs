@@ -21,9 +21,16 @@ internal static class CallEnding
     /// <summary>Returns the code with which to reset a response that has broken off, where no status can follow.</summary>
     /// <remarks>
     /// REFUSED_STREAM is the only one that gRPC reports as UNAVAILABLE, but it lets libraries repeat the call. INTERNAL_ERROR
-    /// leaves the outcome open. CANCEL would say that the client itself has given up.
+    /// leaves the outcome open. CANCEL says that the client itself has given up, which is true once its deadline has passed.
+    /// Clients then report it as an exceeded deadline.
     /// </remarks>
-    public static Http2Error ResetOf(RequestHead head) => head.IsEndlessStream ? Http2Error.RefusedStream : Http2Error.Internal;
+    /// <param name="mayRepeat">True if the call is known to have changed nothing.</param>
+    public static Http2Error ResetOf(Http2Stream stream, bool mayRepeat = false) => stream switch
+    {
+        { Call.IsPastDeadline: true } => Http2Error.Cancel,
+        _ when mayRepeat || stream.Head.IsEndlessStream => Http2Error.RefusedStream,
+        _ => Http2Error.Internal,
+    };
 
     /// <summary>Returns the status for a call that has failed, and whether its client should leave the connection.</summary>
     /// <remarks>

@@ -133,7 +133,7 @@ internal sealed class ResponseScheduler(OutgoingFrameBuffer writer, StreamTable 
                 stream.Pending = null;
                 if (pending.HasBegun)
                 {
-                    streams.Reset(stream, CallEnding.ResetOf(stream.Head));
+                    streams.Reset(stream, CallEnding.ResetOf(stream));
                 }
 
                 pending.Done?.TrySetException(error);

@@ -148,7 +148,7 @@ internal sealed class ResponseWriter(
         {
             if (stream.IsClosed || (isLast && stream.IsTorn))
             {
-                Break(stream, CallEnding.ResetOf(stream.Head));
+                Break(stream, CallEnding.ResetOf(stream));
             }
             else if (!stream.SendsClientAway || !stream.Connection.Refusals.TryAdd(stream, status, fields))
             {
@@ -194,7 +194,7 @@ internal sealed class ResponseWriter(
             }
         }
 
-        Reject(stream, CallEnding.ResetOf(stream.Head));
+        Reject(stream, CallEnding.ResetOf(stream));
     }
 
     /// <inheritdoc cref="FrameSender.WaitUntilSentAsync"/>

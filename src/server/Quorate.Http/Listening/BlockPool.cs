@@ -1,5 +1,6 @@
 using System.Buffers;
 using Microsoft.AspNetCore.Connections.Features;
+using Quorate.Transport;
 
 namespace Quorate.Http.Listening;
 

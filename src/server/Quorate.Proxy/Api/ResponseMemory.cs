@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Client.Receiving;
 using Quorate.Fairness;
 using Quorate.Http.Http2;
 using Quorate.Http.Rpc;
@@ -11,10 +12,10 @@ namespace Quorate.Proxy.Api;
 /// piece or, if the proxy has to inspect or change it, it waits for room. Meanwhile HTTP/2's flow control keeps the rest of it at
 /// the member.
 /// </summary>
-internal sealed class ResponseMemory : IDisposable
+internal sealed class ResponseMemory : IResponseBudget, IDisposable
 {
     /// <summary>Responses up to this size in bytes are not counted in the memory budget, so they never wait for room.</summary>
-    public const int SmallSize = 16 * 1024;
+    private const int SmallSize = 16 * 1024;
 
     /// <summary>
     /// The memory of a stream that the proxy is not reading, in bytes: the HTTP/2 window that the member may fill, and one piece
@@ -36,7 +37,6 @@ internal sealed class ResponseMemory : IDisposable
     private readonly Reservation _reservation;
     private readonly CancellationTokenSource _ending;
     private readonly GrpcCall? _call;
-    private byte[]? _received;
     private ArrayBody? _encoded;
 
     /// <param name="call">
@@ -84,10 +84,10 @@ internal sealed class ResponseMemory : IDisposable
     public ReadOnlyMemory<byte> Prefix { get; init; }
 
     /// <summary>
-    /// Whether the member has begun to send a response above <see cref="SmallSize"/> or above the limit for messages. If the call
-    /// is a write, it has then been applied, even if the call fails afterwards.
+    /// Whether the member has begun to send a large response. If the call is a write, it has then been applied, even if the call
+    /// fails afterwards.
     /// </summary>
-    public bool HasResponded { get; set; }
+    public bool HasResponded { get; private set; }
 
     /// <summary>
     /// Whether the proxy has begun to relay the current response to the client. The call can then no longer be repeated at
@@ -98,14 +98,22 @@ internal sealed class ResponseMemory : IDisposable
     /// <summary>Whether the call was cancelled for lack of memory.</summary>
     public bool WasEvicted { get; private set; }
 
-    /// <summary>
-    /// Reads a large message of <paramref name="size"/> bytes from the member, and keeps it for <see cref="TakeReceived"/> and
-    /// <see cref="TakeEncoded"/>. If the budget has no room for it, this waits, or relays it to the client in pieces.
-    /// </summary>
+    public void NoteLargeMessage() => HasResponded = true;
+
+    /// <inheritdoc/>
+    /// <remarks>
+    /// If the budget has no room for the message, this waits, or relays it to the client in pieces. What gRPC does not parse is
+    /// kept for <see cref="TakeEncoded"/>.
+    /// </remarks>
     /// <exception cref="RpcException">The response is too large for the budget.</exception>
     /// <exception cref="OperationCanceledException">The call was cancelled or evicted.</exception>
-    public async Task ReceiveAsync(Stream body, int size, CancellationToken cancellation)
+    public async Task<byte[]?> TryReceiveAsync(Stream body, int size, CancellationToken cancellation)
     {
+        if (size <= SmallSize)
+        {
+            return null;
+        }
+
         Release();
         _call?.Stream.IsResumable = true;
 
@@ -117,7 +125,7 @@ internal sealed class ResponseMemory : IDisposable
         if (!isSpare && MayRelay && _call is not null && !TryReserveFree(bytes))
         {
             await RelayAsync(body, size, _call, cancellation).ConfigureAwait(false);
-            return;
+            return [];
         }
 
         if (bytes > limit)
@@ -139,13 +147,15 @@ internal sealed class ResponseMemory : IDisposable
 
         // Parsing or rewriting a large message takes time, so wait for a turn from the fair scheduler first.
         await Account.StartJob().TurnAsync();
-        _received = staysEncoded ? EncodedKvResponses.HeaderOf(message.AsSpan(start)) : message;
-        if (staysEncoded)
+        if (!staysEncoded)
         {
-            size = Prefix.IsEmpty ? size : EncodedKvResponses.RemovePrefix(message.AsSpan(start), Type!, Prefix.Span);
-            MessagePrefix.Write(message, size);
-            _encoded = new ArrayBody(message.AsMemory(0, start + size));
+            return message;
         }
+
+        size = Prefix.IsEmpty ? size : EncodedKvResponses.RemovePrefix(message.AsSpan(start), Type!, Prefix.Span);
+        MessagePrefix.Write(message, size);
+        _encoded = new ArrayBody(message.AsMemory(0, start + size));
+        return EncodedKvResponses.HeaderOf(message.AsSpan(start, size));
     }
 
     /// <summary>
@@ -157,20 +167,16 @@ internal sealed class ResponseMemory : IDisposable
 
     /// <summary>
     /// Makes the client retry a read whose relayed response has broken off. A gRPC status cannot follow an incomplete message, so
-    /// the stream is reset, with REFUSED_STREAM, the only HTTP/2 error that gRPC clients report as UNAVAILABLE.
+    /// the stream is reset, with REFUSED_STREAM, the only HTTP/2 error that gRPC clients report as UNAVAILABLE. After its
+    /// deadline, the call is reset like any other.
     /// </summary>
     public void AskForRetry()
     {
         if (IsRelayed && _call?.Stream is Http2Stream stream)
         {
-            stream.Connection.Responses.Reset(stream, Http2Error.RefusedStream);
+            stream.Connection.Responses.Reset(stream, CallEnding.ResetOf(stream, mayRepeat: true));
         }
     }
-
-    /// <summary>
-    /// Returns the bytes that gRPC must parse for the last large message, and forgets them; null if there are none.
-    /// </summary>
-    public byte[]? TakeReceived() => Interlocked.Exchange(ref _received, null);
 
     /// <summary>
     /// Reserves memory for what the member can send while the proxy is not reading, until the result is disposed. It leaves two
@@ -256,7 +262,7 @@ internal sealed class ResponseMemory : IDisposable
             var part = new ArrayBody(piece.AsMemory(0, start + count));
             if ((size -= count) == 0)
             {
-                (_received, _encoded) = ([], part);
+                _encoded = part;
                 return;
             }
 

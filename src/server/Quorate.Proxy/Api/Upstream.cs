@@ -77,6 +77,11 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
             grpc?.EncodedResponse = memory.TakeEncoded();
             return response;
         }
+        catch (Exception) when (grpc is { IsPastDeadline: true })
+        {
+            memory.AskForRetry();
+            throw;
+        }
         catch (Exception error) when (!context.CancellationToken.IsCancellationRequested
             && (memory.WasEvicted || memory.IsRelayed || (memory.HasResponded && !isRead)))
         {
@@ -91,7 +96,7 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         }
         catch (EtcdException error)
         {
-            throw ToClient(new Status(error.Code, error.Message), error.Advice);
+            throw ToClient(error);
         }
 
         TimeSpan? TimeLeft() => context.Deadline == DateTime.MaxValue ? null : context.Deadline - DateTime.UtcNow;
@@ -151,9 +156,11 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         catch (RpcException error)
         {
             memory.AskForRetry();
-
-            // Pass on only the code, the message and the advice. The client library's other details concern only the proxy.
-            throw ToClient(new Status(error.StatusCode, error.Status.Detail), CallFailure.AdviceOf(error));
+            throw ToClient(CallFailure.Explain(error, isRead: true));
+        }
+        catch (EtcdException error)
+        {
+            throw ToClient(error);
         }
     }
 
@@ -226,7 +233,9 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
             Prefix = _prefix,
         };
 
-    private static RpcException ToClient(Status status, string? advice) => new(status, EtcdException.TrailersOf(advice));
+    /// <summary>Passes on only the code, the message and the advice. The other details concern only the proxy.</summary>
+    private static RpcException ToClient(EtcdException error) =>
+        new(new Status(error.Code, error.Message), EtcdException.TrailersOf(error.Advice));
 
     /// <summary>Returns those of the client's request headers that the proxy forwards to the members.</summary>
     public static Metadata HeadersOf(ServerCallContext context)

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Globalization;
 using Grpc.Core;
+using Quorate.Http.Callers;
 using Quorate.Http.Rpc;
 using Quorate.Server.Logging;
 
@@ -32,9 +33,8 @@ internal sealed class ProxyCallObserver(IMethod method, int maxReceiveBytes, Etc
 
     public override Status Translate(Exception error, ServerCallContext call) => error switch
     {
+        _ when call is ClientCall { IsPastDeadline: true } => new(StatusCode.DeadlineExceeded, "context deadline exceeded"),
         RpcException rpc => rpc.Status,
-        OperationCanceledException when call.Deadline <= DateTime.UtcNow =>
-            new Status(StatusCode.DeadlineExceeded, "context deadline exceeded"),
         OperationCanceledException => new Status(StatusCode.Cancelled, "context canceled"),
         _ => new Status(StatusCode.Unknown, error.Message),
     };

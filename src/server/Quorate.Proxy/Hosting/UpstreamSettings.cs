@@ -37,8 +37,8 @@ internal sealed record UpstreamSettings(EtcdClientOptions Options)
     /// </param>
     public EtcdClient CreateClient(int window) => new(Options with
     {
-        WrapHandler = handler => new ResponseBudgetHandler(handler.WithWindow(window), Options.MaxReceiveBytes ?? int.MaxValue),
-        Interceptors = [new LargeMessageParser()],
+        WrapHandler = handler => handler.WithWindow(window),
+        FindResponseBudget = () => ResponseMemory.Current,
     });
 
     private static EtcdClientOptions ToOptions(UpstreamFlags options, IReadOnlyList<string> endpoints)

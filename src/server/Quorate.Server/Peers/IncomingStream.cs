@@ -1,5 +1,5 @@
 using System.Buffers;
-using Quorate.Http.Listening;
+using Quorate.Transport;
 
 namespace Quorate.Server.Peers;
 

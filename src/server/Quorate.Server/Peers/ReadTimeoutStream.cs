@@ -1,4 +1,4 @@
-using Quorate.Http.Listening;
+using Quorate.Transport;
 
 namespace Quorate.Server.Peers;
 

@@ -1,7 +1,6 @@
 using System.Runtime.CompilerServices;
-using Quorate.Http.Listening;
 
-namespace Quorate.Http.Tests;
+namespace Quorate.Transport.Tests;
 
 /// <summary>These tests run alone, because the whole process shares the pool.</summary>
 [CollectionDefinition(nameof(WeakArrayPoolTests), DisableParallelization = true)]

@@ -1,4 +1,4 @@
-namespace Quorate.Http.Listening;
+namespace Quorate.Transport;
 
 /// <summary>A stream that can only be read, and only asynchronously.</summary>
 internal abstract class AsyncReadOnlyStream : Stream

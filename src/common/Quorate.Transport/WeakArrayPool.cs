@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Numerics;
 
-namespace Quorate.Http.Listening;
+namespace Quorate.Transport;
 
 /// <summary>
 /// Lends buffers for network traffic. The garbage collector may free those that are not lent, so they need no share of the heap.

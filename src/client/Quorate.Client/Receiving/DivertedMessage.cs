@@ -1,0 +1,52 @@
+using System.Buffers;
+using Grpc.Core;
+using Quorate.Transport;
+
+namespace Quorate.Client.Receiving;
+
+/// <summary>A message that was received past gRPC's reader, in the form that its parsers take.</summary>
+/// <param name="isRented">Whether the array is from <see cref="WeakArrayPool"/>.</param>
+internal sealed class DivertedMessage(ArraySegment<byte> bytes, bool isRented) : DeserializationContext
+{
+    /// <summary>Messages up to this size in bytes are received without a look at the heap.</summary>
+    private const int MaxUnchecked = 1 << 20;
+
+    public override int PayloadLength => bytes.Count;
+
+    public ArraySegment<byte> Bytes => bytes;
+
+    /// <summary>Allocates a message of this size, whose content is undefined.</summary>
+    /// <exception cref="OutOfMemoryException">The heap cannot hold the message together with its parsed form.</exception>
+    public static DivertedMessage Allocate(int size)
+    {
+        // The parsed form takes at least as much again. If only the parser noticed the shortage, it would first fill the heap,
+        // and the program's other threads would run out of memory too.
+        return size <= MaxUnchecked || HasRoomFor(2L * size)
+            ? new(new(WeakArrayPool.Rent(size), 0, size), isRented: true)
+            : throw new InsufficientMemoryException();
+    }
+
+    /// <summary>Returns the error of a call whose message of this size in bytes has found no memory.</summary>
+    public static RpcException DoesNotFit(long size, OutOfMemoryException cause) => new(new Status(StatusCode.ResourceExhausted,
+        $"the response of {size} bytes does not fit into the client's free memory", cause));
+
+    public override ReadOnlySequence<byte> PayloadAsReadOnlySequence() => new(bytes);
+
+    public override byte[] PayloadAsNewBuffer() => [.. bytes];
+
+    /// <summary>Gives the memory back. It must be called at most once, when nothing uses the bytes any more.</summary>
+    public void Release()
+    {
+        if (isRented)
+        {
+            WeakArrayPool.Return(bytes.Array!);
+        }
+    }
+
+    private static bool HasRoomFor(long size)
+    {
+        long mayBeUsed = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes - size;
+        return mayBeUsed >= 0 && (GC.GetTotalMemory(forceFullCollection: false) <= mayBeUsed
+            || GC.GetTotalMemory(forceFullCollection: true) <= mayBeUsed);
+    }
+}
