@@ -1,10 +1,10 @@
 namespace Quorate.Fairness;
 
 /// <summary>
-/// Makes calls wait until there is room for the memory that they expect to need. Of the waiting calls, the one that needs the
-/// least free space goes first, which favours small calls and clients that hold little. In addition, the call that has waited
-/// longest is admitted without room, one such call at a time, so that even the largest call does not wait forever. It is
-/// thread-safe.
+/// Makes calls wait until there is room for the memory that they expect to need. Waiting clients take turns, and the calls of one
+/// client keep their order. A call goes first only if it needs less than half the space of another, which favours small calls and
+/// clients that hold little. In addition, the call that has waited longest is admitted without room, one such call at a time, so
+/// that even the largest call does not wait forever. It is thread-safe.
 /// </summary>
 /// <remarks>
 /// A ticket only controls when a call starts. The memory that the call really takes is counted separately, as it is taken. So if
@@ -12,15 +12,21 @@ namespace Quorate.Fairness;
 /// </remarks>
 internal sealed class AdmissionQueue
 {
-    private static readonly TimeSpan s_checkInterval = TimeSpan.FromMilliseconds(500);
+    /// <summary>
+    /// A call overtakes only those that need more than this many times as much. If any difference counted, calls that are a
+    /// little smaller would take all the room.
+    /// </summary>
+    private const int OvertakingRatio = 2;
 
-    private static readonly Comparer<AdmissionTicket> s_smallestFirst =
-        Comparer<AdmissionTicket>.Create((one, other) => (one.Bytes, one.Number).CompareTo((other.Bytes, other.Number)));
+    private static readonly TimeSpan s_checkInterval = TimeSpan.FromMilliseconds(500);
 
     private readonly Lock _gate = new();
     private readonly TimeProvider _time;
     private readonly LinkedList<AdmissionTicket> _byAge = [];
-    private readonly Dictionary<PoolUsage, SortedSet<AdmissionTicket>> _byClient = [];
+    private readonly Dictionary<PoolUsage, LinkedListNode<WaitingClient>> _byClient = [];
+
+    /// <summary>The clients that have waiting calls. The first has waited longest for a turn.</summary>
+    private readonly LinkedList<WaitingClient> _turns = [];
 
     /// <summary>
     /// The last ticket that was granted without reserving room, because it had waited longest; null before the first. The next
@@ -57,21 +63,21 @@ internal sealed class AdmissionQueue
         lock (_gate)
         {
             var ticket = new AdmissionTicket(this, new Reservation(client, evict: static () => { }), bytes, ++_issued);
-            if (ticket.Room.TryAdd(bytes))
+            if (_byAge.Count == 0 && ticket.Room.TryAdd(bytes))
             {
                 return ticket;
             }
 
-            _waits++;
             ticket.Wait(_byAge.AddLast(ticket));
-            if (!_byClient.TryGetValue(client, out SortedSet<AdmissionTicket>? waiting))
+            if (!_byClient.TryGetValue(client, out LinkedListNode<WaitingClient>? waiting))
             {
-                _byClient[client] = waiting = new SortedSet<AdmissionTicket>(s_smallestFirst);
+                _byClient[client] = waiting = _turns.AddLast(new WaitingClient(client));
             }
 
-            waiting.Add(ticket);
+            waiting.Value.Add(ticket);
             _timer ??= _time.CreateTimer(_ => GrantNext(), null, s_checkInterval, s_checkInterval);
-            GrantOverdraft();
+            GrantNext();
+            _waits += ticket.Place is null ? 0 : 1;
             return ticket;
         }
     }
@@ -98,6 +104,9 @@ internal sealed class AdmissionQueue
         {
             while (FindNext() is { } next && next.Room.TryAdd(next.Bytes))
             {
+                LinkedListNode<WaitingClient> served = _byClient[next.Room.Owner];
+                _turns.Remove(served);
+                _turns.AddLast(served);
                 EndWait(next);
             }
 
@@ -105,11 +114,17 @@ internal sealed class AdmissionQueue
         }
     }
 
-    /// <summary>
-    /// Returns the waiting ticket that needs the least free space, as <c>PoolUsage.SpaceFor</c> computes it; null if none waits.
-    /// </summary>
-    private AdmissionTicket? FindNext() => _byAge.Count == 0 ? null : _byClient.Values.Select(waiting => waiting.Min!)
-        .MinBy(ticket => (ticket.Room.Owner.SpaceFor(ticket.Bytes), ticket.Number));
+    /// <summary>Returns the waiting ticket whose turn it is; null if none waits.</summary>
+    private AdmissionTicket? FindNext()
+    {
+        if (_turns.Count == 0)
+        {
+            return null;
+        }
+
+        long most = OvertakingRatio * _turns.Min(client => client.LeastSpace);
+        return _turns.First(client => client.LeastSpace <= most).Next;
+    }
 
     private void GrantOverdraft()
     {
@@ -123,11 +138,11 @@ internal sealed class AdmissionQueue
 
     private void EndWait(AdmissionTicket ticket)
     {
-        SortedSet<AdmissionTicket> waiting = _byClient[ticket.Room.Owner];
-        waiting.Remove(ticket);
-        if (waiting.Count == 0)
+        LinkedListNode<WaitingClient> waiting = _byClient[ticket.Room.Owner];
+        if (!waiting.Value.Remove(ticket))
         {
             _byClient.Remove(ticket.Room.Owner);
+            _turns.Remove(waiting);
         }
 
         _byAge.Remove(ticket.Place!);
@@ -136,6 +151,38 @@ internal sealed class AdmissionQueue
         {
             _timer?.Dispose();
             _timer = null;
+        }
+    }
+
+    /// <summary>The waiting tickets of one client.</summary>
+    private sealed class WaitingClient(PoolUsage usage)
+    {
+        private static readonly Comparer<AdmissionTicket> s_oldestFirst =
+            Comparer<AdmissionTicket>.Create((one, other) => one.Number.CompareTo(other.Number));
+
+        private readonly SortedSet<AdmissionTicket> _byAge = new(s_oldestFirst);
+        private readonly SortedSet<(long Bytes, long Number)> _bySize = [];
+        private long _leastBytes;
+
+        /// <summary>The free space that the smallest ticket needs, as <c>PoolUsage.SpaceFor</c> computes it.</summary>
+        public long LeastSpace => usage.SpaceFor(_leastBytes);
+
+        public AdmissionTicket Next => _byAge.First(ticket => ticket.Bytes <= OvertakingRatio * _leastBytes);
+
+        public void Add(AdmissionTicket ticket)
+        {
+            _byAge.Add(ticket);
+            _bySize.Add((ticket.Bytes, ticket.Number));
+            _leastBytes = _bySize.Min.Bytes;
+        }
+
+        /// <summary>Returns whether other tickets remain.</summary>
+        public bool Remove(AdmissionTicket ticket)
+        {
+            _byAge.Remove(ticket);
+            _bySize.Remove((ticket.Bytes, ticket.Number));
+            _leastBytes = _bySize.Min.Bytes;
+            return _byAge.Count > 0;
         }
     }
 }

@@ -26,7 +26,8 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
     /// <summary>
     /// The highest used time (<c>AccountJobQueue.Used</c>) with which an account has been taken from the queue for a turn. An
     /// account that was idle is moved forward to this value. Without that, it could save up time while idle, and then keep all
-    /// others waiting.
+    /// others waiting. Each such account also advances the value by its share of a turn. Otherwise a stream of new accounts would
+    /// hold it still, and all go before an account that has had a turn.
     /// </summary>
     private long _virtualTime;
 
@@ -75,7 +76,12 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
             AccountJobQueue account = job.Siblings;
             if (account.Count == 0)
             {
-                account.Used = Math.Max(account.Used, _virtualTime);
+                if (account.Used <= _virtualTime)
+                {
+                    account.Used = _virtualTime;
+                    _virtualTime += Math.Max(_turn / (_accounts.Count + 1), 1);
+                }
+
                 _accounts.Enqueue(account, account.Used);
             }
 

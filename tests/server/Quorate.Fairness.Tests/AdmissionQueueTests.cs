@@ -23,6 +23,47 @@ public sealed class AdmissionQueueTests
         Assert.Equal("+++--+", Granted(tickets));
     }
 
+    [Theory]
+    [InlineData(999, true)]
+    [InlineData(999, false)]
+    [InlineData(600, true)]
+    [InlineData(600, false)]
+    public void Callers_whose_calls_are_a_little_smaller_get_no_more_turns(int smaller, bool shareConnection)
+    {
+        _limit = 20_000;
+        ConnectionCallMemory shared = Connect();
+        ConnectionCallMemory[] clients = [.. Enumerable.Range(0, 30).Select(_ => shareConnection ? shared : Connect())];
+        List<(int Caller, AdmissionTicket Ticket)> open = [.. Enumerable.Range(0, clients.Length).Select(Call)];
+        var random = new Random(1);
+        int largeTurns = 0;
+
+        for (int turn = 0; turn < 3000; turn++)
+        {
+            (int caller, AdmissionTicket ended) =
+                random.GetItems(open.Where(call => call.Ticket.Granted.IsCompleted).ToArray(), 1)[0];
+            open.Remove((caller, ended));
+            ended.Dispose();
+            open.Add(Call(caller));
+            largeTurns += caller % 2;
+        }
+
+        Assert.InRange(largeTurns, 1400, 1600);
+
+        (int, AdmissionTicket) Call(int caller) => (caller, clients[caller].TakeTicket(caller % 2 == 1 ? 1000 : smaller));
+    }
+
+    [Fact]
+    public void A_call_waits_for_one_turn_of_another_client_and_not_for_its_backlog()
+    {
+        AdmissionTicket[] flood = Take([.. Enumerable.Repeat(60L, 20)]);
+        AdmissionTicket modest = Connect().TakeTicket(61);
+
+        flood[0].Dispose();
+        flood[2].Dispose();
+
+        Assert.Equal("+-", Granted(modest, flood[3]));
+    }
+
     [Fact]
     public void Calls_that_never_fit_run_one_at_a_time_in_the_order_of_arrival()
     {

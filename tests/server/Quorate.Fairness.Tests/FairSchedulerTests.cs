@@ -86,6 +86,40 @@ public sealed class FairSchedulerTests
     }
 
     [Fact]
+    public void A_steady_caller_is_not_starved_by_callers_that_come_and_go()
+    {
+        const int Crowd = 50;
+        _ = WorkAsync("steady", 's', steps: 1000);
+        int arrived = 0;
+        for (int turn = 0; turn < 40 * Crowd; turn++)
+        {
+            while (arrived - _steps.Count(step => step == 'o') < Crowd)
+            {
+                _ = WorkAsync($"occasional {arrived++}", 'o', steps: 1);
+            }
+
+            Run(1);
+        }
+
+        Assert.InRange(string.Concat(_steps).Split('s').Max(overtakers => overtakers.Length), 1, 2 * Crowd);
+    }
+
+    [Fact]
+    public void A_new_caller_does_not_wait_for_a_round_of_the_busy_ones()
+    {
+        for (int caller = 0; caller < 50; caller++)
+        {
+            _ = WorkAsync($"busy {caller}", 'b', steps: 100, turnsPerStep: 1 + (caller / 50.0));
+        }
+
+        Run(1020);
+        Task small = WorkAsync("new", 's', steps: 1);
+        Run(2);
+
+        Assert.True(small.IsCompletedSuccessfully);
+    }
+
+    [Fact]
     public async Task Jobs_run_on_threads_of_the_scheduler_and_not_on_the_thread_pool()
     {
         Job job = new Accounts().Create().StartJob();
@@ -106,7 +140,7 @@ public sealed class FairSchedulerTests
         }
     }
 
-    private async Task WorkAsync(string account, char name, int steps, int turnsPerStep = 1)
+    private async Task WorkAsync(string account, char name, int steps, double turnsPerStep = 1)
     {
         Job job = _accounts.Of(account).StartJob();
         for (int step = 0; step < steps; step++)

@@ -25,11 +25,8 @@ internal sealed class CallerProposalQueue
     /// </summary>
     public bool IsQueued { get; set; }
 
-    /// <summary>
-    /// The flow's place in the fair order: the flow with the lowest value has the next turn. Each proposal that enters the window
-    /// adds its cost. A flow that begins to wait is first raised to the value of the flow that was served last.
-    /// </summary>
-    public long Used { get; set; }
+    /// <summary>The cost of the flow's proposals in its current or next round, including the excess of earlier rounds.</summary>
+    public long Spent { get; set; }
 
     /// <summary>
     /// The cost of the flow's proposals that have had their turn, and are neither applied nor given up as lost yet.

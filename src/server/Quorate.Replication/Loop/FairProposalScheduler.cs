@@ -6,13 +6,19 @@ namespace Quorate.Replication.Loop;
 
 /// <summary>
 /// Decides which proposal enters the log next. The <see cref="ProposalWindow"/> limits the work that is proposed and not yet
-/// applied. Other proposals wait here, in one <see cref="CallerProposalQueue"/> for each caller and kind, and the flow that has
-/// used the least has the next turn (start-time fair queueing). A flow with little in flight bypasses the window, which is called
-/// an express turn. Only the member loop uses this class. All sizes are in the unit of <see cref="EntryCostEstimator"/>.
+/// applied. Other proposals wait here, in one <see cref="CallerProposalQueue"/> for each caller and kind, and these flows take
+/// turns in a fixed order (surplus round robin). A flow with little in flight bypasses the window, which is called an express
+/// turn. Only the member loop uses this class. All sizes are in the unit of <see cref="EntryCostEstimator"/>.
 /// </summary>
 /// <param name="mayPropose">Asked when a proposal has its turn. If it returns false, the proposal is dropped.</param>
 internal sealed class FairProposalScheduler(MemberOptions options, Predicate<PendingProposal> mayPropose)
 {
+    /// <summary>
+    /// The cost that a flow may propose in each round. Its last proposal may exceed that, and it then pays the excess in its next
+    /// rounds. So the first proposal of a flow that owes nothing waits for at most one turn of each other flow.
+    /// </summary>
+    private const long Quantum = ProposalWindow.MinSize;
+
     /// <summary>
     /// The cost of unapplied proposals up to which a flow bypasses the window, so that a caller that writes little does not wait
     /// behind others.
@@ -23,17 +29,11 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
     private const long MaxExpress = ProposalWindow.MinSize;
 
     private readonly Dictionary<(Account?, ProposalQueueClass), CallerProposalQueue> _flows = [];
-    private readonly PriorityQueue<CallerProposalQueue, long> _turns = new();
+    private readonly Queue<CallerProposalQueue> _turns = new();
     private readonly Queue<Turn> _express = new();
     private readonly Queue<(Turn Turn, long Since)> _underWay = new();
     private readonly ProposalWindow _window = new(() => options.MaxEntryBytes / 4);
     private readonly TimeProvider _time = options.Time;
-
-    /// <summary>
-    /// The <see cref="CallerProposalQueue.Used"/> that the flow which last left <see cref="_turns"/> had at that moment. A flow
-    /// that begins to wait starts from at least this value, so that it cannot save up turns.
-    /// </summary>
-    private long _virtualTime;
 
     private long _inWindow;
     private long _inExpress;
@@ -82,7 +82,6 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
         flow.Waiting.Enqueue(proposal);
         if (!flow.IsQueued)
         {
-            flow.Used = Math.Max(flow.Used, _virtualTime);
             Enqueue(flow);
         }
     }
@@ -177,20 +176,28 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
             return express;
         }
 
-        while (_inWindow < Math.Min(_window.Size, Room) && _turns.TryDequeue(out CallerProposalQueue? flow, out long used))
+        while (_inWindow < Math.Min(_window.Size, Room) && _turns.TryPeek(out CallerProposalQueue? flow))
         {
-            _virtualTime = used;
-            flow.IsQueued = false;
-            if (flow.Waiting.TryDequeue(out PendingProposal? next))
+            Turn? turn = null;
+            if (flow.Spent < Quantum && flow.Waiting.TryDequeue(out PendingProposal? next))
             {
-                var turn = new Turn(next, flow, flow.CostOf(next), IsExpress: false);
-                flow.Used += turn.Cost;
+                turn = Begin(new Turn(next, flow, flow.CostOf(next), IsExpress: false));
+                flow.Spent += turn.Value.Cost;
+            }
+
+            if (flow.Spent >= Quantum || flow.Waiting.Count == 0)
+            {
+                _turns.Dequeue();
+                (flow.Spent, flow.IsQueued) = (Math.Max(flow.Spent - Quantum, 0), false);
                 if (flow.Waiting.Count > 0)
                 {
                     Enqueue(flow);
                 }
+            }
 
-                return Begin(turn);
+            if (turn is not null)
+            {
+                return turn;
             }
         }
 
@@ -201,7 +208,7 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
     private void Enqueue(CallerProposalQueue flow)
     {
         flow.IsQueued = true;
-        _turns.Enqueue(flow, flow.Used);
+        _turns.Enqueue(flow);
     }
 
     private Turn Begin(Turn turn)

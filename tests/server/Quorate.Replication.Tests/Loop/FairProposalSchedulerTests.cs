@@ -1,0 +1,128 @@
+using Quorate.Fairness;
+using Quorate.Replication.Loop;
+using Quorate.Replication.Queues;
+
+namespace Quorate.Replication.Tests.Loop;
+
+/// <summary>The log is always busy here. Each step applies one window of proposals, and lets a tick pass.</summary>
+public sealed class FairProposalSchedulerTests
+{
+    private const int Quantum = 256 * 1024;
+
+    private readonly Accounts _accounts = new();
+    private readonly FairProposalScheduler _scheduler =
+        new(new VirtualCluster("a")[0].Options(joins: false), mayPropose: _ => true) { Room = ProposalWindow.MinSize };
+
+    /// <summary>For each waiting proposal, how many proposals had been taken when it arrived.</summary>
+    private readonly Dictionary<PendingProposal, int> _waiting = [];
+    private int _taken;
+
+    /// <summary>Each caller of the crowd puts 200 kB, pauses for some steps, and may come back as a new caller.</summary>
+    [Theory]
+    [InlineData(500, 40, false, 1)]
+    [InlineData(500, 40, true, 1)]
+    [InlineData(50_000, 1, false, 1)]
+    [InlineData(50_000, 1, true, 1)]
+    [InlineData(1_000_000, 1, false, 4)]
+    [InlineData(1_000_000, 1, true, 4)]
+    public void A_proposal_waits_for_a_bounded_number_of_rounds_while_callers_come_and_go(int size, int width, bool reconnects,
+        int rounds)
+    {
+        const int Crowd = 200;
+        var random = new Random(1);
+        Account steady = _accounts.Create();
+        List<(Account Caller, int Step)> pausing = [.. Enumerable.Range(0, Crowd).Select(_ => (_accounts.Create(), 0))];
+        (int longest, int served) = (0, 0);
+        for (int step = 0; step < 3000; step++)
+        {
+            pausing.Where(each => each.Step == step).ToList().ForEach(each => Add(each.Caller, 200_000));
+            pausing.RemoveAll(each => each.Step == step);
+            for (int count = _waiting.Keys.Count(each => each.Call!.Account == steady); count < width; count++)
+            {
+                Add(steady, size);
+            }
+
+            foreach ((Account caller, int overtakers) in Step())
+            {
+                if (caller == steady)
+                {
+                    (longest, served) = (Math.Max(longest, overtakers), served + 1);
+                }
+                else
+                {
+                    pausing.Add((reconnects ? _accounts.Create() : caller, step + random.Next(2, 20)));
+                }
+            }
+        }
+
+        Assert.InRange(longest, 1, (rounds * Crowd) + width);
+        Assert.InRange(_waiting.Values.Max(arrival => _taken - arrival), 1, (rounds * Crowd) + (2 * width));
+        Assert.InRange(served, 5, int.MaxValue);
+    }
+
+    [Fact]
+    public void A_caller_that_writes_little_waits_for_nobody()
+    {
+        for (int caller = 0; caller < 100; caller++)
+        {
+            Add(_accounts.Create(), 200_000);
+        }
+
+        Step();
+        Account light = _accounts.Create();
+        Add(light, 100);
+
+        Assert.Equal((light, 0), Step()[0]);
+    }
+
+    [Fact]
+    public void A_caller_pays_for_a_large_proposal_in_its_next_rounds()
+    {
+        Account large = _accounts.Create(), small = _accounts.Create();
+        for (int count = 0; count < 20; count++)
+        {
+            Add(large, (3 * Quantum) - EntryCostEstimator.PerEntry);
+            Add(small, Quantum - EntryCostEstimator.PerEntry);
+        }
+
+        Assert.Equal("LsssLsssLsss",
+            string.Concat(Enumerable.Range(0, 12).Select(_ => Step().Single().Caller == large ? 'L' : 's')));
+    }
+
+    private void Add(Account caller, int size)
+    {
+        long cost = EntryCostEstimator.Of(size);
+        var proposal = new PendingProposal
+        {
+            Id = 1,
+            Data = default,
+            Started = 0,
+            Cancellation = default,
+            Call = new Call(caller),
+            Cost = cost,
+            Kind = EntryCostEstimator.KindOf(new(), cost),
+        };
+        _waiting.Add(proposal, _taken);
+        _scheduler.Add(proposal);
+    }
+
+    /// <summary>Returns the callers whose proposals were applied, and how many others were proposed while each waited.</summary>
+    private List<(Account Caller, int Overtakers)> Step()
+    {
+        List<(Account, int)> applied = [];
+        while (_scheduler.Take(now: 0) is { } proposal)
+        {
+            Assert.True(_waiting.Remove(proposal, out int arrival));
+            applied.Add((proposal.Call!.Account!, _taken++ - arrival));
+        }
+
+        _scheduler.Applied(new AppliedBatch(Cost: 0, NewestProposal: _taken, Time: 0));
+        _scheduler.Tick(applied: 0, last: 0);
+        return applied;
+    }
+
+    private sealed record Call(Account Account) : IQueuedCall
+    {
+        public bool IsCancelled => false;
+    }
+}
