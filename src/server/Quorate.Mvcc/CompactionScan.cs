@@ -49,15 +49,15 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
     public KeyHash? Hash { get; private set; }
 
     /// <summary>
-    /// Reads about this many rows, or a MiB of them, and queues the obsolete ones for deletion. Returns the number of rows read.
-    /// That is 0 in the first steps for a large index, which only collect the revisions to keep.
+    /// Reads about this many rows, or a MiB of them, and queues the obsolete ones for deletion. Returns the number and size of
+    /// the rows read. They are 0 in the first steps for a large index, which only collect the revisions to keep.
     /// </summary>
-    public int Step(BackendView view, int rows)
+    public (int Count, long Bytes) Step(BackendView view, int rows)
     {
         _kept = state.Packer.IsTight ? null : _kept;
         if (_kept?.Collect() == false)
         {
-            return 0;
+            return default;
         }
 
         _hash ??= previous is null ? null : new HistoryHash(() => state.Index.Published, revision, previous.Value, true);
@@ -95,7 +95,7 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
             _isComplete = true;
         }
 
-        return seen;
+        return (seen, bytes);
     }
 
     /// <summary>

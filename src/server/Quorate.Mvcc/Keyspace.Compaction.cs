@@ -71,19 +71,22 @@ public sealed partial class Keyspace
     /// Scans about this many more rows for those that the running compaction makes obsolete, and returns how many it has read.
     /// The thread that commits the database calls it.
     /// </summary>
-    public int ScanCompacted(int rows)
+    public int ScanCompacted(int rows) => ScanCompactedRows(rows).Count;
+
+    /// <summary>Like <see cref="ScanCompacted"/>, and also returns the size of the rows that it has read.</summary>
+    internal (int Count, long Bytes) ScanCompactedRows(int rows)
     {
         // Get the running scan before BeginRead takes a view of the database. A view from before the compaction began could lack
         // the last rows that the scan has to visit.
         if (_compactions.Scan is not { IsComplete: false } scan)
         {
-            return 0;
+            return default;
         }
 
         IndexAndRowsView reading = BeginRead();
         try
         {
-            return reading.State == scan.State ? scan.Step(reading.Rows, rows) : 0;
+            return reading.State == scan.State ? scan.Step(reading.Rows, rows) : default;
         }
         finally
         {

@@ -208,9 +208,16 @@ public sealed partial record MemberOptions
 
     /// <summary>
     /// The minimum pause after a compaction has scanned <see cref="CompactionBatchLimit"/> rows. After a step with fewer rows,
-    /// the minimum is proportionally shorter. While clients write, the pause may be longer.
+    /// the minimum is proportionally shorter. While clients write, the pause may be longer. If this is negative or not set,
+    /// it is 10 ms, and is left out where the compaction would fall behind the writes.
     /// </summary>
-    public TimeSpan CompactionSleepInterval { get; init; } = TimeSpan.FromMilliseconds(10);
+    public TimeSpan CompactionSleepInterval
+    {
+        get => HasCompactionSleepInterval ? field : TimeSpan.FromMilliseconds(10);
+        init => (field, HasCompactionSleepInterval) = (value, value >= TimeSpan.Zero);
+    }
+
+    internal bool HasCompactionSleepInterval { get; private init; }
 
     /// <summary>A start defragments the database if that frees at least this number of bytes; 0 for never.</summary>
     public long BootstrapDefragThresholdBytes { get; init; }

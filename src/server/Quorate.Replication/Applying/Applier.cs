@@ -220,11 +220,8 @@ internal sealed class Applier : Worker
                 _queue.TryDequeue(out _);
             }
 
-            if (_compaction.IsUrgent)
-            {
-                _compaction.StepIfDue();
-            }
-
+            // Also between entries, because the queue of a member that lags behind is never empty.
+            _compaction.StepIfDue();
             _batches.FreezeIfDue();
         }
 

@@ -76,9 +76,10 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
 
     /// <summary>
     /// How many batches' worth of uncommitted changes make the applier wait for the disk. The number is lower on a nearly full
-    /// disk, because the reserved space must be able to hold them.
+    /// disk, because the reserved space must be able to hold them. It is also lower while a compaction cannot keep up, so that
+    /// less is written between two runs of its scan.
     /// </summary>
-    private int ManyBatches => local.Disk.IsLow ? 4 : 10;
+    private int ManyBatches => local.Disk.IsLow || committer.IsCompactionBehind ? 4 : 10;
 
     /// <summary>
     /// Queues an action that receives the applied state once the database is committed at that state. Only the applier's thread
@@ -98,7 +99,7 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
         {
             // The previous batch is still not committed, and the current one has grown large. Block until that commit is done, so
             // that the memory of uncommitted changes stays bounded.
-            backend.CommitFrozen();
+            committer.WaitForCommit();
         }
 
         long before = _state.BatchRoom;

@@ -32,9 +32,6 @@ internal sealed class CompactionSteps(MemberContext local, ReplicatedState store
     /// <summary>Whether there are obsolete rows or revisions to remove, or keys to pack. Any thread may read it.</summary>
     public bool HasWork => _keyspace.CanRemoveCompacted || _keyspace.Packer.IsPackingFully;
 
-    /// <summary>Whether memory is so short that the steps must not wait until no entries are queued.</summary>
-    public bool IsUrgent => (HasWork || _keyspace.IsCompacting) && _keyspace.Packer.IsUrgent;
-
     /// <summary>
     /// Whether entries must wait for the running compaction, because their keys could exhaust the memory before it has freed any.
     /// That happens to a member that catches up, or is smaller than the others. A whole cluster that is full does not wait: it

@@ -39,18 +39,21 @@ internal sealed class DatabaseWorker : Worker
     private readonly Backend _backend;
     private readonly Keyspace _keyspace;
     private readonly BackgroundPace _steps;
-    private readonly BackgroundPace _compactionSteps;
+    private readonly CompactionScanner _scanner;
     private readonly BackgroundPace _defragmentationSteps;
     private readonly SnapshotFiles _snapshots;
     private readonly MemberOptions _options;
     private readonly MemberLogger _log;
+
+    /// <summary>Held during a run of the scan. An applier that has to wait for a commit then waits for the scan too.</summary>
+    private readonly Lock _scanning = new();
     private Action[]? _request;
+    private long _requestedBytes;
     private TaskCompletionSource? _defragmentation;
     private long _lastShrink;
     private long _lastPurge;
     private double _loggedAtPurge;
     private long _lastCheck;
-    private int _scansSinceCommit;
     private bool _hasPurged;
     private bool _hasFailed;
 
@@ -67,7 +70,7 @@ internal sealed class DatabaseWorker : Worker
         _backend = backend;
         _keyspace = keyspace;
         _steps = new BackgroundPace(keyspace, options.Time);
-        _compactionSteps = new BackgroundPace(keyspace, options.Time) { FreesMemory = true };
+        _scanner = new CompactionScanner(keyspace, backend, options);
         _defragmentationSteps = new BackgroundPace(keyspace, options.Time) { IsUrgent = true };
         _snapshots = snapshots;
         _options = options;
@@ -82,14 +85,27 @@ internal sealed class DatabaseWorker : Worker
 
     public bool IsDefragmenting => Volatile.Read(ref _defragmentation) is not null;
 
+    /// <inheritdoc cref="CompactionScanner.IsBehind"/>
+    public bool IsCompactionBehind => _scanner.IsBehind;
+
     /// <summary>
     /// Has the committer's thread commit the batch that the applier has just frozen, and then run the actions before the next
     /// commit, so that they see exactly this state. Call it only while <see cref="IsIdle"/> is true.
     /// </summary>
     public void Begin(Action[] afterwards)
     {
+        _requestedBytes = _backend.Frozen?.RowBytes ?? 0;
         Volatile.Write(ref _request, afterwards);
         Wake();
+    }
+
+    /// <summary>Blocks the applier until the batch that it has frozen is committed, which it may do itself.</summary>
+    public void WaitForCommit()
+    {
+        lock (_scanning)
+        {
+            _backend.CommitFrozen();
+        }
     }
 
     /// <summary>Runs a commit that is still requested. Only for a clean stop, after the loop has ended.</summary>
@@ -129,22 +145,13 @@ internal sealed class DatabaseWorker : Worker
             TimeSpan due = s_checkInterval - _options.Time.GetElapsedTime(_lastCheck);
             Consider(ShouldShrink, s_shrinkInterval - _options.Time.GetElapsedTime(_lastShrink));
             Consider(HasSteps, _steps.DueIn);
-            Consider(MayScan, _compactionSteps.DueIn);
+            Consider(_scanner.HasWork, _scanner.DueIn);
             Consider(ReadyDefragmentation is not null, _defragmentationSteps.DueIn);
             return Left(due);
 
             void Consider(bool hasWork, TimeSpan dueIn) => due = hasWork && dueIn < due ? dueIn : due;
         }
     }
-
-    /// <summary>
-    /// Whether the compaction may scan more rows now. A commit needs free space for copies of all pages from which rows were
-    /// removed. So once the disk has less room than four times what the steps since the last commit may have scanned, the scan
-    /// pauses until their removals are committed.
-    /// </summary>
-    private bool MayScan => _keyspace.CanScanCompacted
-        && (_scansSinceCommit * 4L * BackgroundPace.BytesPerStep <= (_options.Disk?.Spare ?? long.MaxValue)
-            || (_backend.PendingOperations == 0 && !_keyspace.CanRemoveCompacted));
 
     private bool HasSteps => _backend.IsStoringIndex || _backend.HasUncheckedPages;
 
@@ -185,21 +192,27 @@ internal sealed class DatabaseWorker : Worker
         }
 
         Shrink();
-        if (MayScan && _compactionSteps.TryBegin())
+        if (_scanner.HasWork && _scanner.DueIn <= TimeSpan.Zero)
         {
-            // The configured pause is meant for a full batch of rows. A step that has scanned fewer, because they were large,
-            // pauses for a proportionally shorter time.
-            double batches = _keyspace.ScanCompacted(_options.CompactionBatchLimit) / (double)_options.CompactionBatchLimit;
-            TimeSpan step = _compactionSteps.End(Math.Min(batches, 1) * _options.CompactionSleepInterval);
-            _scansSinceCommit++;
-            _options.Metrics.CompactionPause.Observe(step.TotalMilliseconds);
-            Applier?.Wake();
+            Scan();
         }
 
         if (HasSteps && _steps.TryBegin())
         {
             Step();
             _steps.End(s_leastPause);
+        }
+    }
+
+    private void Scan()
+    {
+        lock (_scanning)
+        {
+            _scanner.Run(stepped: () =>
+            {
+                BeginStep();
+                Applier?.Wake();
+            });
         }
     }
 
@@ -276,9 +289,9 @@ internal sealed class DatabaseWorker : Worker
                 action();
             }
 
+            _scanner.NoteCommit(_requestedBytes);
             Volatile.Write(ref _request, null);
             Applier?.Wake();
-            _scansSinceCommit = 0;
             UpdateDiskSpace(isCommitted: true);
         }
     }

@@ -52,6 +52,19 @@ public sealed class FlagDefaultTests
         Assert.Equal(value == "7ms", member.HasBatchInterval);
     }
 
+    [Theory]
+    [InlineData("0", false)]
+    [InlineData("-1s", false)]
+    [InlineData("10ms", true)]
+    public void Only_a_positive_compaction_sleep_interval_counts_as_explicit(string value, bool isExplicit)
+    {
+        var options = new EtcdOptions(new Dictionary<string, string> { ["compaction-sleep-interval"] = value });
+
+        MemberOptions member = ComponentOptionsFactory.ForMember(options, isInitialized: false, EtcdLog.Default);
+
+        Assert.Equal((10, isExplicit), (member.CompactionSleepInterval.TotalMilliseconds, member.HasCompactionSleepInterval));
+    }
+
     private static IEnumerable<string> NumbersAndSwitches(object options) => options.GetType().GetProperties()
         .Where(property => property.PropertyType.IsValueType)
         .Select(property => $"{property.Name}={property.GetValue(options)}");

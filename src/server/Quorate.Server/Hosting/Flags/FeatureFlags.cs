@@ -36,7 +36,8 @@ internal sealed class FeatureFlags(FlagReader flags)
         zeroMeans: "1000");
 
     public Flag<TimeSpan> CompactionSleepInterval { get; } = flags.Duration("compaction-sleep-interval", "0",
-        "Minimum pause after a full batch of a compaction. The minimum is lower after a smaller batch.",
+        "Minimum pause after a full batch of a compaction. The minimum is lower after a smaller batch. "
+        + "Only the default is skipped to keep up with writes.",
         zeroMeans: "10ms");
 
     public Flag<TimeSpan> WatchProgressNotifyInterval { get; } = flags.Duration("watch-progress-notify-interval", "0",

@@ -59,7 +59,8 @@ internal static class ComponentOptionsFactory
         LeaseCheckpointPersist = options.Gates.LeaseCheckpointPersist,
         PriorityRequest = options.Gates.PriorityRequest,
         CompactionBatchLimit = int.CreateSaturating(options.Features.CompactionBatchLimit.PositiveOrFallback),
-        CompactionSleepInterval = options.Features.CompactionSleepInterval.PositiveOrFallback,
+        CompactionSleepInterval = options.Features.CompactionSleepInterval.Value is { Ticks: > 0 } pause ? pause
+            : TimeSpan.MinValue,
         BootstrapDefragThresholdBytes =
             (long)int.CreateSaturating(options.Features.BootstrapDefragThresholdMegabytes.Value) << 20,
         DowngradeCheckInterval = options.Features.DowngradeCheckTime.PositiveOrFallback,

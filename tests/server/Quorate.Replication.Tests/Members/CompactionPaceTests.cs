@@ -1,0 +1,143 @@
+using Microsoft.Extensions.Time.Testing;
+using Quorate.Replication.Applying;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Tests.Members;
+
+/// <summary>Writes pay for the history that they make, so that compactions keep up with them.</summary>
+public sealed class CompactionPaceTests
+{
+    private const int Keys = 600;
+    private const int ValueSize = 20_000;
+
+    private static readonly string s_value = new('v', ValueSize);
+
+    private readonly VirtualCluster _cluster = new("a");
+
+    private Member Member => _cluster[0].Running;
+
+    /// <summary>Each round rewrites all keys, and then compacts to the end of the round before, as Kubernetes does.</summary>
+    [Theory]
+    [InlineData(-1)]
+    [InlineData(50)]
+    public void Compactions_keep_up_with_large_writes_although_the_committer_is_never_idle(int sleepMilliseconds)
+    {
+        Start(options => options with { CompactionSleepInterval = TimeSpan.FromMilliseconds(sleepMilliseconds) });
+        Fill();
+        long peak = 0, mark = Member.Keyspace.Revision;
+        for (int round = 0; round < 6; round++)
+        {
+            for (int first = 0; first < Keys; first += 100)
+            {
+                PutDuringCommit(first, count: 100);
+            }
+
+            peak = Math.Max(peak, Member.Backend.QuotaSize);
+            Compact(mark);
+            mark = Member.Keyspace.Revision;
+        }
+
+        Assert.InRange(peak / (double)(Keys * ValueSize), 2.9, 3.2);
+    }
+
+    [Fact]
+    public void An_explicit_sleep_interval_holds_whatever_is_written()
+    {
+        Start(options => options with { CompactionBatchLimit = 10, CompactionSleepInterval = TimeSpan.FromSeconds(1) });
+        Fill();
+        Fill();
+        Compact(Member.Keyspace.Revision);
+
+        for (int commit = 0; commit < 15; commit++)
+        {
+            PutDuringCommit(0, count: 50);
+        }
+
+        Assert.Equal(20, Member.Keyspace.CompactedRows);
+    }
+
+    [Fact]
+    public void A_slow_scan_delays_a_commit_only_for_a_second_and_says_that_it_is_behind_until_it_has_paid()
+    {
+        Start(options => options);
+        Fill();
+        Fill();
+        Compact(Member.Keyspace.Revision);
+        var time = new FakeTimeProvider();
+        var scanner = new CompactionScanner(Member.Keyspace, Member.Backend, Member.Options with { Time = time });
+
+        scanner.NoteCommit(rowBytes: 4 << 20);
+
+        Assert.Equal((11, true), (Run(), scanner.IsBehind));
+        Assert.Equal((TimeSpan.Zero, 5, false), (scanner.DueIn, Run(), scanner.IsBehind));
+
+        // Steps that were made between commits count as payment.
+        Assert.Equal(1, Run());
+        scanner.NoteCommit(rowBytes: 100_000);
+        Assert.True(scanner.DueIn > TimeSpan.Zero);
+
+        int Run()
+        {
+            var step = TimeSpan.FromMilliseconds(100);
+            long began = time.GetTimestamp();
+            scanner.Run(stepped: () => time.Advance(step));
+            return (int)(time.GetElapsedTime(began) / step);
+        }
+    }
+
+    [Fact]
+    public void An_applier_that_always_has_entries_left_removes_rows_too()
+    {
+        Start(options => options);
+        Fill();
+        Fill();
+        VirtualMember machine = _cluster[0];
+        Compact(Member.Keyspace.Revision);
+        machine.MayRun = loop => loop != "applier";
+        for (int put = 0; put < 20; put++)
+        {
+            _ = _cluster.Propose(machine, "small", "v");
+            _cluster.RunFor(TimeSpan.FromMilliseconds(10));
+        }
+
+        long removedBeforeLastEntry = 0;
+        Member.Keyspace.Changed += (_, _) => removedBeforeLastEntry = Member.Keyspace.CompactedRows;
+        machine.MayRun = null;
+        _cluster.Settle();
+
+        Assert.InRange(removedBeforeLastEntry, 1, Keys);
+    }
+
+    private void Start(Func<MemberOptions, MemberOptions> adjust)
+    {
+        _cluster[0].Adjust = adjust;
+        _cluster[0].Start();
+        _cluster.Until(() => Member.IsLeader);
+    }
+
+    private void Fill()
+    {
+        _cluster[0].MayRun = null;
+        _cluster.Wait(Task.WhenAll(Enumerable.Range(0, Keys).Select(key => _cluster.Propose(_cluster[0], $"{key}", s_value))));
+        _cluster.RunFor(TimeSpan.FromSeconds(1));
+    }
+
+    /// <summary>Also pauses the committer.</summary>
+    private void Compact(long revision)
+    {
+        _cluster[0].MayRun = loop => loop != "committer";
+        _cluster.Wait(Member.ProposeAsync(new() { Compaction = new() { Revision = revision } }, default).AsTask());
+    }
+
+    /// <summary>Lets a commit take 100 ms, after which the committer has one turn.</summary>
+    private void PutDuringCommit(int first, int count)
+    {
+        _cluster[0].MayRun = loop => loop != "committer";
+        Task puts = Task.WhenAll(Enumerable.Range(first, count).Select(key => _cluster.Propose(_cluster[0], $"{key}", s_value)));
+        _cluster.RunFor(TimeSpan.FromMilliseconds(100));
+        Assert.True(puts.IsCompletedSuccessfully);
+        int turns = 0;
+        Member.Step(loop => loop == "committer" && turns++ == 0);
+        _cluster.Settle();
+    }
+}
