@@ -33,6 +33,7 @@ Row[] known =
 [
     .. GoRows.All, .. Rows.All, .. ProcessRows.All, .. FailoverRows.All, .. JoinRows.All, .. TenantRows.All, .. FleetRows.All,
     .. ObservingRows.All, .. MaintenanceRows.All, .. ListRows.All, .. ApiServerRows.All, .. ScaleRows.All, ReplicaRow.Row,
+    .. ChurnRows.All,
 ];
 if (args.Length < 2 || args[0] is "--tls" or "--profile" or "--chart" or "--round-trips")
 {
@@ -75,7 +76,8 @@ if (names.FirstOrDefault(name => name != "all" && known.All(row => row.Name != n
     return 2;
 }
 
-string[] onlyByName = ["keys10m", .. GoRows.All.Concat(FleetRows.All).Concat(ApiServerRows.All).Select(row => row.Name)];
+string[] onlyByName =
+    ["keys10m", "churn5g", .. GoRows.All.Concat(FleetRows.All).Concat(ApiServerRows.All).Select(row => row.Name)];
 Row[] rows = [.. known.Where(row => names.Contains(row.Name) || (names.Contains("all") && !onlyByName.Contains(row.Name)))];
 var duration = TimeSpan.FromSeconds(args.Length > 3 ? double.Parse(args[3]) : 5);
 if (args[0] == "--attach")
