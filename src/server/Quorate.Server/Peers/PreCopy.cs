@@ -44,6 +44,12 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     /// </summary>
     private const int RequestSize = 8 << 20;
 
+    /// <summary>
+    /// Changed pages are sent again until the copy has sent this many times the size of the database. If they change faster than
+    /// they are sent, it would never end otherwise. The rest then comes from one state, which stays open meanwhile.
+    /// </summary>
+    private const int MaxRounds = 2;
+
     private const string Replaced = "this member's database was replaced";
 
     private static readonly TimeSpan s_recent = TimeSpan.FromSeconds(5);
@@ -59,9 +65,9 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
     private readonly TimeProvider _time = transport.Time;
 
     /// <summary>
-    /// The running or last attempt to copy. Its result is the timestamp at which the receiver had all pages or turned out not to
-    /// support such a copy. It is null if the attempt ended before that. <see cref="Prepare"/> resets it to a null result when it
-    /// returns true.
+    /// The running or last attempt to copy. Its result is the timestamp at which the receiver had all pages that are sent ahead,
+    /// or turned out not to support such a copy. It is null if the attempt ended before that. <see cref="Prepare"/> resets it
+    /// to a null result when it returns true.
     /// </summary>
     private Task<long?> _attempt = Task.FromResult<long?>(null);
     private volatile Session? _session;
@@ -89,7 +95,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         using IncrementalCopy pages = backend.BeginIncrementalCopy();
         using var part = new MemoryStream(PartSize);
         bool hasMore = true;
-        for (long sent = 0, firstRounds = 2 * backend.Size; hasMore && sent <= firstRounds; sent += part.Length)
+        for (long sent = 0, firstRounds = MaxRounds * backend.Size; hasMore && sent <= firstRounds; sent += part.Length)
         {
             using (BoltReadTransaction state = backend.BeginRead())
             {
@@ -198,7 +204,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
             // member no longer leads.
             for (bool isProbe = true; _time.GetElapsedTime(Volatile.Read(ref _needed)) < s_recent; isProbe = false)
             {
-                if (!await SendPagesAsync(session, isProbe).ConfigureAwait(false))
+                if (!await SendPagesAsync(session, isProbe).ConfigureAwait(false) || session.Done > MaxRounds * session.FirstSize)
                 {
                     _pause = s_firstPause;
                     return _time.GetTimestamp();
@@ -327,6 +333,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         return new Session(backend.BeginIncrementalCopy(), new TransferProgress(transport, peer.Id, isSending: true), expiry)
         {
             Active = _time.GetTimestamp(),
+            FirstSize = backend.Size,
         };
     }
 
@@ -346,6 +353,9 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         public MemoryStream Buffer { get; } = new(PartSize);
 
         public ReadOnlyMemory<byte> Part => Buffer.GetBuffer().AsMemory(0, (int)Buffer.Length);
+
+        /// <summary>The size of the database in bytes when the copy began.</summary>
+        public long FirstSize { get; init; }
 
         public long Requests { get; set; }
 

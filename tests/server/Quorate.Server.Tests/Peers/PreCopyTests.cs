@@ -1,10 +1,18 @@
 using System.IO.Pipelines;
+using System.Net;
+using Google.Protobuf;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
 using Quorate.Mvcc.Reading;
+using Quorate.Protocol;
 using Quorate.Server.Peers;
+using Quorate.Server.Replication;
+using Quorate.Server.Tests.Api;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
@@ -32,6 +40,46 @@ public sealed class PreCopyTests
         using var target = Backend.Open(files, "/target", new BoltOptions { InitialMapSize = 1 << 25 });
         byte[] rounds = [.. target.ReadAll(Buckets.Lease).Select(pair => pair.Value[0])];
         Assert.Equal(Enumerable.Repeat(rounds[0], 200), rounds);
+    }
+
+    [Fact]
+    public async Task A_snapshot_is_taken_in_the_end_even_if_pages_change_faster_than_they_are_copied_ahead()
+    {
+        await using TestServer server = await TestServer.StartAsync();
+        await WriteAsync(megabytes: 17);
+        long size = server.Member.Backend.Size;
+        int requests = 0;
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0));
+        await using WebApplication receiver = builder.Build();
+        receiver.Run(ReceiveAsync);
+        await receiver.StartAsync();
+        var transport = new PeerTransport(new SocketsHttpHandler { UseProxy = false }, new FakeTimeProvider());
+        transport.Start((IPeerHandler)server.Member);
+        transport.AddRemote(7, [.. receiver.Urls]);
+
+        await Eventually.HoldsAsync(() => transport.PrepareSnapshot(7));
+
+        await transport.StopAsync();
+        Assert.InRange(requests, 2, 2 + (2 * size / (8 << 20)));
+
+        async Task ReceiveAsync(HttpContext call)
+        {
+            if (call.Request.Path == PeerEndpoints.PagesPath)
+            {
+                await call.Request.Body.CopyToAsync(Stream.Null);
+                await WriteAsync(megabytes: ++requests < 9 ? 10 : 0);
+            }
+
+            call.Response.StatusCode = StatusCodes.Status204NoContent;
+        }
+
+        async Task WriteAsync(int megabytes)
+        {
+            var put = new PutRequest { Key = ByteString.CopyFromUtf8("k"), Value = ByteString.CopyFrom(new byte[1 << 20]) };
+            await Task.WhenAll(Enumerable.Range(0, megabytes).Select(_ => server.Keys.PutAsync(put).ResponseAsync));
+            (await server.Member.SnapshotAsync(CancellationToken.None)).Dispose();
+        }
     }
 
     /// <summary>
