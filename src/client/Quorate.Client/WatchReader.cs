@@ -22,6 +22,9 @@ internal sealed class WatchReader : IDisposable
 {
     private const int MostTokens = 3;
 
+    /// <summary>The attempts to receive the same events after which a lack of memory is taken to last. They span 16 s.</summary>
+    private const int MostShortages = 10;
+
     private static readonly TimeSpan s_firstPause = TimeSpan.FromMilliseconds(25);
     private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_longestPauseInShortage = TimeSpan.FromSeconds(5);
@@ -42,6 +45,9 @@ internal sealed class WatchReader : IDisposable
     private int _isDisposed;
     private bool _isStarted;
     private bool _needsFragments;
+
+    /// <summary>The last revision from which the events did not fit into this process's memory, and how often in a row.</summary>
+    private (long Next, int Count) _shortages;
 
     /// <summary>
     /// The timestamp at which the latest stream was opened, if its member had no leader; null if it requires a leader.
@@ -442,6 +448,12 @@ internal sealed class WatchReader : IDisposable
                 $"the watch {(_isStarted ? "was interrupted" : "could not be started")}: {failure}", cause);
         }
 
+        bool lacksMemory = cause is RpcException { Status.DebugException: OutOfMemoryException };
+        if (lacksMemory)
+        {
+            CountShortage(failure, cause);
+        }
+
         Interrupt(refusal: null);
         if (_leaderlessSince is null || cause is not null)
         {
@@ -450,7 +462,22 @@ internal sealed class WatchReader : IDisposable
 
         Cluster.Log.WatchResumed(_next, failure);
         ClientTelemetry.Resumptions.Add(1, new KeyValuePair<string, object?>("kind", "watch"));
-        await PauseAsync(s_longestPause).ConfigureAwait(false);
+        await PauseAsync(lacksMemory ? s_longestPauseInShortage : s_longestPause).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Lengthens the pauses while the same events find no memory, and throws if that does not pass. A proxy keeps trying, because
+    /// its budget has already refused what can never fit, and its client would give up all its watches.
+    /// </summary>
+    private void CountShortage(string failure, Exception? cause)
+    {
+        _failures = _shortages.Next == _next ? Math.Min(_shortages.Count, MostShortages) : 0;
+        _shortages = (_next, _failures + 1);
+        if (_failures == MostShortages && _client.Options.FindResponseBudget is null)
+        {
+            throw new EtcdException(StatusCode.ResourceExhausted,
+                $"the watch cannot continue at revision {_next}: {failure}", cause);
+        }
     }
 
     private bool MayResume(RpcException error) =>

@@ -11,22 +11,36 @@ namespace Quorate.Transport;
 internal static class WeakArrayPool
 {
     private const int MaxSmall = 8 << 10;
-    private const int MaxPooled = 2 << 20;
+
+    /// <summary>Up to this length, arrays are rounded up to a power of two. Beyond it, that would waste too much.</summary>
+    private const int MaxRounded = 2 << 20;
+
+    /// <summary>A longer array gets this fraction more than was asked for, so that a message that grows can reuse it.</summary>
+    private const int SlackDivisor = 32;
 
     /// <summary>The returned arrays, by the binary logarithm of their length.</summary>
     private static readonly WeakStack[] s_free =
-        [.. Enumerable.Range(0, BitOperations.Log2(MaxPooled) + 1).Select(_ => new WeakStack())];
+        [.. Enumerable.Range(0, BitOperations.Log2(MaxRounded) + 1).Select(_ => new WeakStack())];
+
+    /// <summary>The returned arrays above <c>MaxRounded</c>. Allocating each anew would cost a full garbage collection.</summary>
+    private static readonly WeakStack s_huge = new();
 
     /// <summary>Returns an array of at least this length, whose content is undefined.</summary>
     public static byte[] Rent(int length)
     {
-        if (length is <= MaxSmall or > MaxPooled)
+        if (length <= MaxSmall)
         {
-            return length <= MaxSmall ? ArrayPool<byte>.Shared.Rent(length) : GC.AllocateUninitializedArray<byte>(length);
+            return ArrayPool<byte>.Shared.Rent(length);
+        }
+
+        if (length > MaxRounded)
+        {
+            long withSlack = Math.Min((long)length + (length / SlackDivisor), Array.MaxLength);
+            return s_huge.TryPop(length) ?? GC.AllocateUninitializedArray<byte>((int)Math.Max(length, withSlack));
         }
 
         int power = BitOperations.Log2((uint)length - 1) + 1;
-        return s_free[power].TryPop() ?? GC.AllocateUninitializedArray<byte>(1 << power);
+        return s_free[power].TryPop(length) ?? GC.AllocateUninitializedArray<byte>(1 << power);
     }
 
     /// <summary>Takes back an array from <see cref="Rent"/>, which the caller must no longer use.</summary>
@@ -36,9 +50,9 @@ internal static class WeakArrayPool
         {
             ArrayPool<byte>.Shared.Return(array);
         }
-        else if (array.Length <= MaxPooled)
+        else
         {
-            s_free[BitOperations.Log2((uint)array.Length)].Push(array);
+            (array.Length > MaxRounded ? s_huge : s_free[BitOperations.Log2((uint)array.Length)]).Push(array);
         }
     }
 
@@ -61,13 +75,14 @@ internal static class WeakArrayPool
             }
         }
 
-        public byte[]? TryPop()
+        /// <summary>Returns an array of at least this length, and drops the shorter ones above it.</summary>
+        public byte[]? TryPop(int length)
         {
             lock (_gate)
             {
                 while (_count > 0)
                 {
-                    if (_slots[--_count]!.TryGetTarget(out byte[]? array))
+                    if (_slots[--_count]!.TryGetTarget(out byte[]? array) && array.Length >= length)
                     {
                         return array;
                     }

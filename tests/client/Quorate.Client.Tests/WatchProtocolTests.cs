@@ -192,6 +192,24 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     }
 
     [Fact]
+    [AuditsArrayPool]
+    public async Task A_watch_whose_next_events_never_fit_into_memory_ends_with_that_reason()
+    {
+        await using EtcdClient roomy = _client;
+        _client = new EtcdClient(roomy.Options with { WrapHandler = inner => new HugeWatchResponses(inner, streams: 100) });
+        using var reader = new WatchReader(_client, new() { StartRevision = 7 }, TestContext.Current.CancellationToken);
+        Task<WatchResponse> reading = reader.ReadAsync();
+        for (int attempt = 0; attempt <= 10; attempt++)
+        {
+            await (await AdvanceUntilAsync(_watches.NextAsync())).AcceptAsync(10);
+        }
+
+        EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => AdvanceUntilAsync(reading));
+        Assert.StartsWith("the watch cannot continue at revision 7: the response of 2147483647 bytes", error.Message);
+        Assert.False(error.IsTransient);
+    }
+
+    [Fact]
     public void The_events_of_a_batch_are_not_kept_in_its_response_too()
     {
         var response = new WatchResponse { Header = new ResponseHeader { Revision = 20 } };

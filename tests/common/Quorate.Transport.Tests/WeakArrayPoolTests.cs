@@ -20,6 +20,18 @@ public sealed class WeakArrayPoolTests
     }
 
     [Fact]
+    public void A_huge_array_is_lent_again_for_a_message_that_has_grown_a_little_but_never_for_a_longer_one()
+    {
+        const int Huge = 10_000_000;
+        byte[] first = WeakArrayPool.Rent(Huge);
+        WeakArrayPool.Return(first);
+        Assert.Same(first, WeakArrayPool.Rent(Huge + 1000));
+        WeakArrayPool.Return(first);
+
+        Assert.InRange(WeakArrayPool.Rent(2 * Huge).Length, 2 * Huge, 2.1 * Huge);
+    }
+
+    [Fact]
     public void The_garbage_collector_frees_a_returned_array()
     {
         WeakReference returned = RentAndReturn();

@@ -30,7 +30,7 @@ internal static class ErrorTable
         _ when CallFailure.FoundNoConnection(error) => ErrorTraits.Outage | ErrorTraits.Refused,
         _ when CallFailure.LostConnection(error) => ErrorTraits.Outage,
 
-        // Smaller messages may fit. The shortage may also pass, so it must not end a watch.
+        // Smaller messages may fit. The shortage may also pass, so a watch tries again.
         { Status.DebugException: OutOfMemoryException } => ErrorTraits.TooLarge | ErrorTraits.Resumable,
         _ => Of(error.StatusCode, error.Status.Detail),
     };

@@ -19,16 +19,20 @@ internal sealed class DivertedMessage(ArraySegment<byte> bytes, bool isRented) :
     /// <exception cref="OutOfMemoryException">The heap cannot hold the message together with its parsed form.</exception>
     public static DivertedMessage Allocate(int size)
     {
+        byte[] array = WeakArrayPool.Rent(size);
+
         // The parsed form takes at least as much again. If only the parser noticed the shortage, it would first fill the heap,
         // and the program's other threads would run out of memory too.
-        return size <= MaxUnchecked || HasRoomFor(2L * size)
-            ? new(new(WeakArrayPool.Rent(size), 0, size), isRented: true)
+        return size <= MaxUnchecked || HasRoomFor(size) ? new(new(array, 0, size), isRented: true)
             : throw new InsufficientMemoryException();
     }
 
     /// <summary>Returns the error of a call whose message of this size in bytes has found no memory.</summary>
-    public static RpcException DoesNotFit(long size, OutOfMemoryException cause) => new(new Status(StatusCode.ResourceExhausted,
-        $"the response of {size} bytes does not fit into the client's free memory", cause));
+    public static RpcException DoesNotFit(long size)
+    {
+        var cause = new InsufficientMemoryException($"the response of {size} bytes does not fit into the client's free memory");
+        return new(new Status(StatusCode.ResourceExhausted, cause.Message, cause));
+    }
 
     public override ReadOnlySequence<byte> PayloadAsReadOnlySequence() => new(bytes);
 
@@ -46,7 +50,11 @@ internal sealed class DivertedMessage(ArraySegment<byte> bytes, bool isRented) :
     private static bool HasRoomFor(long size)
     {
         long mayBeUsed = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes - size;
-        return mayBeUsed >= 0 && (GC.GetTotalMemory(forceFullCollection: false) <= mayBeUsed
-            || GC.GetTotalMemory(forceFullCollection: true) <= mayBeUsed);
+        if (GC.GetTotalMemory(forceFullCollection: false) > mayBeUsed)
+        {
+            GC.Collect();
+        }
+
+        return GC.GetTotalMemory(forceFullCollection: false) <= mayBeUsed;
     }
 }

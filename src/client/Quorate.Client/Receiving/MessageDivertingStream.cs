@@ -107,9 +107,9 @@ internal sealed class MessageDivertingStream(Stream body, HttpResponseHeaders he
             message = size <= maxBytes ? await ReceiveAsync((int)size, isCompressed, cancellation).ConfigureAwait(false)
                 : throw ExceedsLimit();
         }
-        catch (OutOfMemoryException error)
+        catch (OutOfMemoryException)
         {
-            throw DivertedMessage.DoesNotFit(size, error);
+            throw DivertedMessage.DoesNotFit(size);
         }
 
         _head[0] = 0;

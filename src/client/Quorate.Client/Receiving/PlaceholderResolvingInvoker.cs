@@ -48,10 +48,10 @@ internal sealed class PlaceholderResolvingInvoker(CallInvoker calls, DivertedMes
             message?.Release();
             return parsed;
         }
-        catch (OutOfMemoryException error)
+        catch (OutOfMemoryException)
         {
             // The protobuf parser borrows no memory and shares no state, so only this message is lost.
-            throw DivertedMessage.DoesNotFit(read.PayloadLength, error);
+            throw DivertedMessage.DoesNotFit(read.PayloadLength);
         }
     }
 }

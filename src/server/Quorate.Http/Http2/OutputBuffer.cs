@@ -18,8 +18,10 @@ internal sealed class OutputBuffer
         {
             byte[] larger = WeakArrayPool.Rent(Math.Max(Length + count, Math.Max(MinSize, _bytes.Length * 2)));
             _bytes.AsSpan(0, Length).CopyTo(larger);
-            Return(_bytes);
-            _bytes = larger;
+
+            // Returning an array can fail when the heap is full. Forget it first, so that it is never returned twice.
+            (byte[] smaller, _bytes) = (_bytes, larger);
+            Return(smaller);
         }
 
         Length += count;

@@ -156,12 +156,12 @@ internal sealed class DirectSocketWriter(Socket socket, Action abort) : PipeWrit
 
     private void Replace(byte[] buffer, int length)
     {
-        if (_buffer.Length > 0)
+        // Returning an array can fail when the heap is full. Forget it first, so that it is never returned twice.
+        (byte[] old, _buffer, _start, _end) = (_buffer, buffer, 0, length);
+        if (old.Length > 0)
         {
-            WeakArrayPool.Return(_buffer);
+            WeakArrayPool.Return(old);
         }
-
-        (_buffer, _start, _end) = (buffer, 0, length);
     }
 
     private sealed record DuplexPipe(PipeReader Input, PipeWriter Output) : IDuplexPipe;
