@@ -16,6 +16,7 @@ internal static class PemFile
     private const string Dashes = "-----";
     private const string CertificateLabel = "CERTIFICATE";
     private const string KeyEnding = "PRIVATE KEY";
+    private const string ListEnding = "CRL";
     private const int MaxPathLength = 1024;
     private const int MaxBytes = 64 << 20;
 
@@ -95,6 +96,26 @@ internal static class PemFile
 
         // Each certificate has its label twice, and a damaged one at least once.
         return (all, text.AsSpan().Count($"{CertificateLabel}---") > 2 * all.Count);
+    }
+
+    /// <summary>Returns the revocation lists in PEM text, and skips blocks of other kinds. There may be none.</summary>
+    /// <exception cref="PemException">A list is damaged or cut short, so its certificates would not be refused.</exception>
+    public static List<byte[]> RevocationLists(string path, byte[] content)
+    {
+        CheckComplete(path, content);
+        string text = DecodeBundle(content);
+        List<byte[]> lists = [];
+        for (ReadOnlySpan<char> rest = text; PemEncoding.TryFind(rest, out PemFields found); rest = rest[found.Location.End..])
+        {
+            if (rest[found.Label].EndsWith(ListEnding, StringComparison.Ordinal))
+            {
+                lists.Add(Convert.FromBase64String(rest[found.Base64Data].ToString()));
+            }
+        }
+
+        // No text has these control characters, but a list in DER does.
+        return text.AsSpan().Count($"{ListEnding}---") > 2 * lists.Count || text.AsSpan().ContainsAnyInRange('\x01', '\x08')
+            ? throw new PemException($"{path} has a part that is damaged, or is no revocation list") : lists;
     }
 
     /// <summary>
@@ -205,11 +226,13 @@ internal static class PemFile
 
     /// <summary>
     /// Decodes a file to which others may have been appended, each in its own encoding. PEM is ASCII, so it suffices to drop
-    /// their byte order marks and the zero bytes of UTF-16, and to supply a missing final line break.
+    /// their byte order marks and the zero bytes of UTF-16, and to supply a missing final line break. Lines that begin with # are
+    /// dropped too, so that a block which is commented out counts neither as content nor as damage.
     /// </summary>
-    private static string DecodeBundle(byte[] content) => Decode(content).Replace("\0", "").Replace('\uFEFF', '\n')
-        .Replace("\u00EF\u00BB\u00BF", "\n").Replace("\u00FF\u00FE", "\n").Replace("\u00FE\u00FF", "\n")
-        .Replace("----------BEGIN", "-----\n-----BEGIN");
+    private static string DecodeBundle(byte[] content) => string.Join('\n', Decode(content).Replace("\0", "")
+        .Replace('\uFEFF', '\n').Replace("\u00EF\u00BB\u00BF", "\n").Replace("\u00FF\u00FE", "\n").Replace("\u00FE\u00FF", "\n")
+        .Replace("----------BEGIN", "-----\n-----BEGIN")
+        .Split('\n', '\r').Where(line => line.AsSpan().TrimStart() is not ['#', ..]));
 
     private static void AddIfSound(X509Certificate2Collection all, byte[] data)
     {

@@ -56,7 +56,7 @@ internal sealed record JwtKeys(Func<byte[], byte[]>? Sign, Func<byte[], byte[], 
         switch (method[0])
         {
             case 'H':
-                byte[] secret = privateKey ?? throw new AuthException("auth: missing key data");
+                byte[] secret = CheckSecret(privateKey);
                 Func<byte[], byte[]> mac = data => CryptographicOperations.HmacData(hash, secret, data);
                 return new(mac, (data, signature) => CryptographicOperations.FixedTimeEquals(mac(data), signature));
             case 'R' or 'P':
@@ -78,6 +78,19 @@ internal sealed record JwtKeys(Func<byte[], byte[]>? Sign, Func<byte[], byte[], 
                 return new(privateKey is null ? null : data => ec.SignData(data, hash), (data, signature) =>
                     ec.VerifyData(data, signature, hash));
         }
+    }
+
+    /// <summary>Refuses a secret that everybody knows, because it would let everybody sign a token for root.</summary>
+    private static byte[] CheckSecret(ReadOnlySpan<byte> secret)
+    {
+        if (secret.Trim("\0\t\n\r "u8).IsEmpty)
+        {
+            throw new AuthException("auth: missing key data");
+        }
+
+        bool isPublic = secret.IndexOf("-----BEGIN CERTIFICATE"u8) >= 0 || secret.IndexOf("PUBLIC KEY-----"u8) >= 0;
+        return !isPublic || secret.IndexOf("PRIVATE KEY-----"u8) >= 0 ? secret.ToArray()
+            : throw new FormatException("priv-key has a certificate or a public key instead of a secret");
     }
 
     private static T Load<T>(Func<T> create, Func<X509Certificate2, T?> keyOf, byte[]? publicKey, byte[]? privateKey,

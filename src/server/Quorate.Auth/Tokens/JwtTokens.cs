@@ -40,7 +40,7 @@ internal sealed class JwtTokens : ITokenProvider
 
         _method = given.GetValueOrDefault("sign-method", "");
         _ttl = given.TryGetValue("ttl", out string? ttl) ? ParseDuration(ttl) : TimeSpan.FromMinutes(5);
-        _keys = JwtKeys.Load(_method, Read(given, "pub-key"), Read(given, "priv-key"));
+        _keys = JwtKeys.Load(_method, Read(given, "pub-key") is [_, ..] publicKey ? publicKey : null, Read(given, "priv-key"));
     }
 
     public string NewPrefix() => "";
@@ -127,7 +127,7 @@ internal sealed class JwtTokens : ITokenProvider
 
     private static byte[]? Read(Dictionary<string, string> given, string name)
     {
-        if (!given.TryGetValue(name, out string? path))
+        if (given.GetValueOrDefault(name) is not [_, ..] path)
         {
             return null;
         }
@@ -139,6 +139,10 @@ internal sealed class JwtTokens : ITokenProvider
         catch (IOException)
         {
             throw new AuthException($"open {path}: no such file or directory");
+        }
+        catch (UnauthorizedAccessException)
+        {
+            throw new AuthException($"open {path}: {(Directory.Exists(path) ? "is a directory" : "permission denied")}");
         }
     }
 

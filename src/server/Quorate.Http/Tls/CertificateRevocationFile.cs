@@ -1,12 +1,11 @@
 using System.Formats.Asn1;
-using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Http.Tls;
 
 /// <summary>
-/// A certificate revocation list (RFC 5280 §5) in DER or PEM format. As in etcd, only the serial numbers are compared
+/// A file of certificate revocation lists (RFC 5280 §5) in DER or PEM format. As in etcd, only the serial numbers are compared
 /// (spec 06 §10.5).
 /// </summary>
 internal static class CertificateRevocationFile
@@ -14,22 +13,29 @@ internal static class CertificateRevocationFile
     /// <summary>How etcd's error for a revoked certificate ends.</summary>
     public const string Revoked = " revoked";
 
+    private const string Malformed = "x509: malformed crl";
+    private const byte SequenceTag = 0x30;
+
     /// <summary>
-    /// Returns the reason why one of the certificates is refused; null if none is revoked. If the list is unreadable, all
-    /// certificates are refused.
+    /// Returns the reason why one of the certificates is refused; null if none is revoked. If any list is unreadable, or the file
+    /// has none, all certificates are refused.
     /// </summary>
     public static string? GetValidationError(string path, IEnumerable<X509Certificate2> certificates)
     {
         try
         {
-            HashSet<string> revoked = Serials(PemFile.Read(path));
+            HashSet<string> revoked = ReadSerials(path);
             X509Certificate2? found =
                 certificates.FirstOrDefault(certificate => revoked.Contains(Normal(certificate.SerialNumberBytes.Span)));
             return found is null ? null : $"transport: certificate serial {found.SerialNumber.ToLowerInvariant()}{Revoked}";
         }
         catch (AsnContentException)
         {
-            return "x509: malformed crl";
+            return $"{Malformed} ({path} has a part that is damaged, or is no revocation list)";
+        }
+        catch (PemException error)
+        {
+            return $"{Malformed} ({error.Message})";
         }
         catch (IOException error)
         {
@@ -37,37 +43,47 @@ internal static class CertificateRevocationFile
         }
     }
 
-    private static HashSet<string> Serials(byte[] content)
+    private static HashSet<string> ReadSerials(string path)
     {
-        string text = System.Text.Encoding.ASCII.GetString(content);
-        if (PemEncoding.TryFind(text, out PemFields fields))
+        List<ReadOnlyMemory<byte>> lists = [];
+        ReadOnlyMemory<byte> rest = PemFile.Read(path);
+        while (rest.Span is [SequenceTag, ..]
+            && AsnDecoder.TryReadEncodedValue(rest.Span, AsnEncodingRules.DER, out _, out int start, out _, out int length)
+            && rest.Span[start..] is [SequenceTag, ..])
         {
-            content = Convert.FromBase64String(text[fields.Base64Data]);
+            lists.Add(rest[..length]);
+            rest = rest[length..];
         }
 
-        var serials = new HashSet<string>(StringComparer.Ordinal);
-        AsnReader list = new AsnReader(content, AsnEncodingRules.DER).ReadSequence().ReadSequence();
-        while (list.HasData)
-        {
-            // The revoked certificates are the only sequence in the list whose elements are sequences that begin with a number.
-            if (list.PeekTag() != Asn1Tag.Sequence)
-            {
-                list.ReadEncodedValue();
-                continue;
-            }
+        lists.AddRange(PemFile.RevocationLists(path, rest.ToArray()).Select(list => new ReadOnlyMemory<byte>(list)));
+        return lists.Count > 0 ? [.. lists.SelectMany(ListSerials)] : throw new PemException($"{path} has no revocation list");
+    }
 
-            AsnReader entries = list.ReadSequence();
-            while (entries.HasData && entries.PeekTag() == Asn1Tag.Sequence)
-            {
-                AsnReader entry = entries.ReadSequence();
-                if (entry.HasData && entry.PeekTag() == Asn1Tag.Integer)
-                {
-                    serials.Add(Normal(entry.ReadIntegerBytes().Span));
-                }
-            }
+    private static IEnumerable<string> ListSerials(ReadOnlyMemory<byte> encoded)
+    {
+        AsnReader list = new AsnReader(encoded, AsnEncodingRules.DER).ReadSequence().ReadSequence();
+        if (list.PeekTag() == Asn1Tag.Integer)
+        {
+            list.ReadEncodedValue();
         }
 
-        return serials;
+        // After the version, the algorithm and the issuer comes a time. That tells a list from a certificate or a request.
+        list.ReadSequence();
+        list.ReadSequence();
+        if (list.PeekTag() != Asn1Tag.UtcTime && list.PeekTag() != Asn1Tag.GeneralizedTime)
+        {
+            throw new AsnContentException();
+        }
+
+        while (list.HasData && list.PeekTag() != Asn1Tag.Sequence)
+        {
+            list.ReadEncodedValue();
+        }
+
+        for (AsnReader entries = list.HasData ? list.ReadSequence() : list; entries.HasData;)
+        {
+            yield return Normal(entries.ReadSequence().ReadIntegerBytes().Span);
+        }
     }
 
     /// <summary>The serial number in hexadecimal, without the leading zero byte that marks it as positive.</summary>

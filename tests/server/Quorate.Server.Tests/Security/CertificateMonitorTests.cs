@@ -78,6 +78,29 @@ public sealed class CertificateMonitorTests : IDisposable
         await server.ConcernAsync(ConcernKind.TlsFileInvalid, "no longer verifies its own");
     }
 
+    [Fact]
+    public async Task A_renewed_peer_certificate_without_the_usage_for_clients_is_reported()
+    {
+        await using RunningServer server = await StartAsync();
+        await server.Member.AddMemberAsync([$"https://{_place.Address}:{Place.Find().PeerPort}"], isLearner: true,
+            TestContext.Current.CancellationToken);
+
+        _authority.Sign("member", _place.Address, isForClients: false);
+
+        await server.ConcernAsync(ConcernKind.TlsFileInvalid, "member.crt lacks the extended key usage clientAuth");
+    }
+
+    [Fact]
+    public async Task A_member_without_peers_needs_no_usage_for_clients()
+    {
+        _authority.Sign("member", _place.Address, days: 1, isForClients: false);
+        await using RunningServer server = await StartAsync();
+
+        await server.ConcernAsync(ConcernKind.CertificateExpiring, "\"CN=member\"");
+
+        Assert.DoesNotContain(server.Member.Verdict.Concerns, each => each.Kind == ConcernKind.TlsFileInvalid);
+    }
+
     private Task<RunningServer> StartAsync() => RunningServer.StartAsync(_directory, _place,
     [
         .. ((string[])["--", "--peer-"]).SelectMany(side => (string[])[$"{side}cert-file={_directory}/member.crt",

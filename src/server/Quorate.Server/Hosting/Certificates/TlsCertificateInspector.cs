@@ -1,5 +1,6 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
+using Quorate.Http.Tls;
 using Quorate.Server.Security;
 using Quorate.Transport.Issuing;
 using Quorate.Transport.Tls;
@@ -22,6 +23,12 @@ internal sealed class TlsCertificateInspector(string name, ICertificateSource? o
     /// <summary>Whether the certificate comes from --auto-tls or --peer-auto-tls. Usually nobody verifies it.</summary>
     public bool IsGenerated { get; init; }
 
+    /// <summary>The path of the revocation lists against which callers are checked; empty for none.</summary>
+    public string CrlFile { get; init; } = "";
+
+    /// <summary>Returns whether peers verify the certificate when the member calls them.</summary>
+    public Func<bool>? IsVerifiedAsClient { get; init; }
+
     private string Remedy => own switch
     {
         RenewingCertificate => "run `etcdctl cluster secret rotate`, and copy the file to all members",
@@ -29,8 +36,13 @@ internal sealed class TlsCertificateInspector(string name, ICertificateSource? o
         _ => "replace the file, which takes effect without a restart",
     };
 
-    public static TlsCertificateInspector OfServer(string name, TlsFiles tls) =>
-        new(name, tls.Own, tls.CertFile, tls.Trust, tls.TrustedCaFile) { IsGenerated = tls.IsGenerated };
+    public static TlsCertificateInspector OfServer(string name, TlsFiles tls, Func<bool>? isVerifiedAsClient = null) =>
+        new(name, tls.Own, tls.CertFile, tls.Trust, tls.TrustedCaFile)
+        {
+            IsGenerated = tls.IsGenerated,
+            CrlFile = tls.DemandsCertificate ? tls.CrlFile : "",
+            IsVerifiedAsClient = isVerifiedAsClient,
+        };
 
     /// <summary>
     /// Reads the files, and returns the certificates in use and their problems. Each problem is the rest of a sentence that the
@@ -44,11 +56,11 @@ internal sealed class TlsCertificateInspector(string name, ICertificateSource? o
         bool hasValidPath = chain.Length > 0 && anchors is not null && ((string[])[CertificateTrust.ServerUsage,
             CertificateTrust.ClientUsage]).Any(usage => anchors.GetError(chain, usage, now.UtcDateTime) is null);
         UsedCertificate[] used = [.. chain.Take(1).Select(DescribeOwn), .. DescribeCas(chain, anchors, hasValidPath)];
-        List<string> problems = [.. new[] { own?.Error, trust.Error }.OfType<IOException>()
-            .Select(error => $"keeps using the earlier content of a file, so repair it before a restart: {error.Message}")];
-        if (anchors is { IsIncomplete: true })
+        List<string> problems = [.. FindFileProblems(anchors)];
+        if (IsVerifiedAsClient?.Invoke() == true && LacksClientUsage(chain, anchors, hasValidPath, now.UtcDateTime))
         {
-            problems.Add($"does not trust every CA in {caFile}, because one is damaged or has trust settings. Replace it");
+            problems.Add($"cannot open new connections to its peers, because {certFile} lacks the extended key usage clientAuth, "
+                + "or its CA does. Restart nothing before you replace it");
         }
 
         // Peers usually have certificates from the same CA, so a CA file that does not verify the member's own certificate
@@ -65,6 +77,37 @@ internal sealed class TlsCertificateInspector(string name, ICertificateSource? o
         }
 
         return (used, [.. problems]);
+    }
+
+    /// <summary>Only a path shows which of the CAs that are sent along matter. Without one, the leaf alone is judged.</summary>
+    private static bool LacksClientUsage(X509Certificate2[] chain, TrustAnchors? anchors, bool hasValidPath, DateTime now) =>
+        hasValidPath ? anchors!.GetError(chain, CertificateTrust.ClientUsage, now) is not null
+            : chain is [var leaf, ..] && ParsedCertificate.TryParse(leaf, out _)?.Allows(CertificateTrust.ClientUsage) == false;
+
+    private IEnumerable<string> FindFileProblems(TrustAnchors? anchors)
+    {
+        // A cluster secret is the source of both the certificate and the CAs.
+        (IOException? ofOwn, IOException? ofCas) = own is RenewingCertificate ? (null, own.Error) : (own?.Error, trust.Error);
+        if (ofOwn is not null)
+        {
+            yield return $"keeps using the earlier content of a file, so repair it before a restart: {ofOwn.Message}";
+        }
+
+        if (ofCas is not null)
+        {
+            yield return "keeps using the earlier content of a file, and so still trusts all earlier CAs, also those that you "
+                + $"have removed. Repair it before a restart: {ofCas.Message}";
+        }
+
+        if (anchors is { IsIncomplete: true })
+        {
+            yield return $"does not trust every CA in {caFile}, because one is damaged or has trust settings. Replace it";
+        }
+
+        if (CrlFile.Length > 0 && CertificateRevocationFile.GetValidationError(CrlFile, []) is { } unreadable)
+        {
+            yield return $"refuses every caller's certificate until it can read its revocation lists: {unreadable}";
+        }
     }
 
     private UsedCertificate DescribeOwn(X509Certificate2 leaf)

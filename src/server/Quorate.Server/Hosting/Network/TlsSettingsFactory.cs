@@ -63,7 +63,7 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
     /// <summary>
     /// Starts to monitor the certificates that the member uses, and its cluster secret if it has one, until it stops.
     /// </summary>
-    public void Watch(Member member) => new CertificateMonitor(member, [.. ListUses()], _secret is null ? null
+    public void Watch(Member member) => new CertificateMonitor(member, [.. ListUses(member)], _secret is null ? null
         : new ClusterSecretMonitor(member, _flags.Secret, _secret, Peers.Callers!, Clients.Callers!, log)).Start();
 
     /// <summary>
@@ -111,14 +111,21 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
         }
     }
 
-    private IEnumerable<TlsCertificateInspector> ListUses()
+    private IEnumerable<TlsCertificateInspector> ListUses(Member member)
     {
+        // Members that verify the certificates of their peers usually have peers that do so too.
+        bool IsVerified() => Peers.DemandsCertificate && member.Cluster.Members.Count > 1;
+
         if (options.PeerListenUrls.Any(url => url.IsTls))
         {
-            yield return TlsCertificateInspector.OfServer("peer", Peers);
-            if (Peers.ClientCertFile.Length > 0)
+            bool hasSecond = Peers.ClientCertFile.Length > 0;
+            yield return TlsCertificateInspector.OfServer("peer", Peers, hasSecond ? null : IsVerified);
+            if (hasSecond)
             {
-                yield return new("peer_client", Peers.OwnAsClient, Peers.ClientCertFile, Peers.Trust, Peers.TrustedCaFile);
+                yield return new("peer_client", Peers.OwnAsClient, Peers.ClientCertFile, Peers.Trust, Peers.TrustedCaFile)
+                {
+                    IsVerifiedAsClient = IsVerified,
+                };
             }
         }
 
