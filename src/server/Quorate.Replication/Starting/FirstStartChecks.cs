@@ -38,6 +38,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
         while (await wait.MustWaitAsync(await AskBeforeBootstrapAsync(ownId, clusterId, cancellation).ConfigureAwait(false),
             cancellation).ConfigureAwait(false))
         {
+            await (options.ClientPorts?.AnswerProbesAsync() ?? Task.CompletedTask).ConfigureAwait(false);
             await options.Time.PauseAsync(s_queryTimeout, cancellation).ConfigureAwait(false);
         }
 

@@ -26,7 +26,7 @@ internal sealed class ClientPorts(InterimListeners interim, EtcdLog log, Action?
 
     private enum State
     {
-        /// <summary>The member has not served yet. Connections queue, or get interim responses if it joins a cluster.</summary>
+        /// <summary>The member has not served yet. Connections queue, or get interim responses during a long wait.</summary>
         Waiting,
         Serving,
 
@@ -37,7 +37,10 @@ internal sealed class ClientPorts(InterimListeners interim, EtcdLog log, Action?
         Closed,
     }
 
-    public Task WaitAsync(Joiner joiner, bool isSpare) => ChangeAsync(async () =>
+    public Task AnswerProbesAsync() => interim.IsOpen ? Task.CompletedTask : WaitAsync(joiner: null, isSpare: false);
+
+    /// <param name="joiner">Null if the member waits to bootstrap its cluster.</param>
+    public Task WaitAsync(Joiner? joiner, bool isSpare) => ChangeAsync(async () =>
     {
         bool isFirst = !interim.IsOpen;
         await interim.AwaitClusterAsync(joiner, isSpare).ConfigureAwait(false);

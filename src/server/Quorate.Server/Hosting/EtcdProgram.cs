@@ -153,6 +153,7 @@ public static partial class EtcdProgram
 
         // Tell systemd that the service is ready as soon as a member with --join begins to wait for its cluster. Without that,
         // `systemctl start` would block until `etcdctl cluster init`, which the operator runs only after it has returned.
+        // A member that waits to bootstrap would be restarted after a timeout, and forget the cluster that it has seen.
         var starter = new EtcdServerStarter(options, log) { Waiting = () => SystemdNotifier.Notify(log) };
         RunOutcome outcome;
         try

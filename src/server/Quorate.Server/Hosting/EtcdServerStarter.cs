@@ -56,7 +56,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     /// </summary>
     public Func<IReadOnlyList<string>, Task>? PortsBound { get; init; }
 
-    /// <summary>Called when a member with --join begins to wait: for its address, its cluster or its data.</summary>
+    /// <summary>Called when a member begins to wait: to bootstrap or, with --join, for its address, cluster or data.</summary>
     public Action? Waiting { get; init; }
 
     /// <summary>The server of the current attempt; null until it serves.</summary>

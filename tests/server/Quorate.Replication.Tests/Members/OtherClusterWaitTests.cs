@@ -1,4 +1,3 @@
-using Quorate.Replication.Starting;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
@@ -6,27 +5,45 @@ namespace Quorate.Replication.Tests.Members;
 /// <summary>Empty members start with the state "new" and a list that names a host of another cluster.</summary>
 public sealed class OtherClusterWaitTests
 {
-    private static readonly TimeSpan s_long = 4 * OtherClusterWait.Silence;
+    private static readonly TimeSpan s_long = TimeSpan.FromMinutes(1);
 
     private VirtualCluster _cluster = VirtualCluster.Started("a");
 
+    private string LastWaitingLine =>
+        _cluster[1].Lines.Last(line => line.Contains("waiting to bootstrap", StringComparison.Ordinal));
+
     [Fact]
-    public void New_members_wait_through_a_restart_of_the_host_with_data_and_start_once_it_stays_away()
+    public void New_members_wait_however_long_the_host_with_data_is_silent()
     {
         _cluster.Put(_cluster[0], "key", "value");
         Task<Member>[] starts = ScaleUp();
         _cluster.RunFor(s_long);
+        Assert.Contains("error=cluster ID mismatch", LastWaitingLine);
+        Assert.Contains("etcdctl member add b", LastWaitingLine);
+
         _cluster[0].Stop();
-        _cluster.RunFor(OtherClusterWait.Silence / 2);
+        _cluster.RunFor(TimeSpan.FromSeconds(3));
+        Assert.Contains("If it is gone for good, restart this member", LastWaitingLine);
+        _cluster.RunFor(10 * s_long);
         _cluster[0].Start();
         _cluster.RunFor(s_long);
 
         Assert.DoesNotContain(starts, start => start.IsCompleted);
-        Assert.Contains(_cluster[1].Lines, line => line.Contains("etcdctl member add b", StringComparison.Ordinal)
-            && line.Contains("stop that member or delete its data directory", StringComparison.Ordinal));
+    }
 
-        _cluster[0].Stop();
-        _cluster.Wait(Task.WhenAll(starts));
+    [Fact]
+    public void A_member_that_was_added_is_told_only_the_flag_that_it_lacks()
+    {
+        _cluster.Put(_cluster[0], "key", "value");
+        VirtualMember added = _cluster.AddMachine("b");
+        _cluster.Wait(_cluster[0].Running.AddMemberAsync([added.PeerUrl], isLearner: true, CancellationToken.None));
+
+        Task<Member> start = Member.StartAsync(added.Options(joins: false), added, CancellationToken.None);
+        _cluster.RunFor(s_long);
+
+        Assert.False(start.IsCompleted);
+        Assert.EndsWith("remedy=that cluster already lists this member: start it with --initial-cluster-state=existing",
+            LastWaitingLine);
     }
 
     [Fact]
@@ -38,7 +55,7 @@ public sealed class OtherClusterWaitTests
 
         _cluster[0].Wipe();
         _cluster[0].Start();
-        _cluster.RunFor(OtherClusterWait.Silence / 4);
+        _cluster.RunFor(TimeSpan.FromSeconds(4));
 
         Assert.All(starts, start => Assert.Equal(_cluster[0].Running.ClusterId, start.IsCompleted ? start.Result.ClusterId : 0));
     }

@@ -422,6 +422,8 @@ public sealed class MembershipChangeTests
 
     private sealed class Ports(Action dismissed) : IClientPorts
     {
+        public Task AnswerProbesAsync() => Task.CompletedTask;
+
         public Task DismissAsync()
         {
             dismissed();

@@ -14,8 +14,10 @@ namespace Quorate.Server.Hosting.Joining;
 /// </summary>
 internal sealed record InterimResponder(string Name, TlsFiles Tls)
 {
-    /// <summary>Null if the member does not wait to join a cluster, but was removed from one.</summary>
+    /// <summary>Null if the member does not wait to join a cluster, but was removed from one or waits to bootstrap one.</summary>
     public Joiner? Joiner { get; init; }
+
+    public bool Bootstraps { get; init; }
 
     public bool IsSpare { get; init; }
 
@@ -25,12 +27,13 @@ internal sealed record InterimResponder(string Name, TlsFiles Tls)
     private WaitingMember Removed =>
         new(Name, "", [], StaysLearner: false, "was removed from its cluster") { MayHaveData = true };
 
-    private string Reason => Joiner is null ? $"this member {Removed.Obstacle}" : "this member waits to join its cluster";
+    private string Reason => Joiner is null && !Bootstraps ? $"this member {Removed.Obstacle}"
+        : $"this member waits to {(Bootstraps ? "bootstrap" : "join")} its cluster";
 
     /// <summary>Responds at a client port.</summary>
     public async Task AnswerAsync(HttpContext context)
     {
-        if (context.Request.Path != WaitingMember.Path)
+        if (context.Request.Path != WaitingMember.Path || Bootstraps)
         {
             await AnswerProbeAsync(context).ConfigureAwait(false);
             return;
