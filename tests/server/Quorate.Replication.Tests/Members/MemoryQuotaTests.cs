@@ -396,6 +396,31 @@ public sealed class MemoryQuotaTests
         Assert.Throws<BootstrapException>(() => _cluster.Wait(start));
     }
 
+    [Fact]
+    public void A_nearly_full_member_does_not_wait_for_a_hanging_voter_if_the_others_have_the_present_rule()
+    {
+        VirtualMember hanging = _small[1], restarted = StopAndShrinkOne(keys: 90);
+        hanging.LinkDelay = TimeSpan.FromSeconds(2);
+        Task<Server.Replication.Member> start =
+            Server.Replication.Member.StartAsync(restarted.Options(joins: false), restarted, CancellationToken.None);
+
+        _cluster.RunFor(hanging.LinkDelay / 4);
+
+        Assert.True(start.IsCompletedSuccessfully);
+    }
+
+    [Theory]
+    [InlineData(true, 200)]
+    [InlineData(false, 1500)]
+    public void A_start_is_declined_although_one_voter_responds_later(bool isOld, int milliseconds)
+    {
+        VirtualMember slow = _small[1], upgraded = StopAndShrinkOne(keys: 103);
+        ImitateFormerRule(isOld ? slow : _cluster.Leader);
+        slow.LinkDelay = TimeSpan.FromMilliseconds(milliseconds);
+
+        Assert.Contains("too little memory", Assert.Throws<BootstrapException>(() => upgraded.Start()).Message);
+    }
+
     [Theory]
     [InlineData(90, true, "")]
     [InlineData(100, true, "")]

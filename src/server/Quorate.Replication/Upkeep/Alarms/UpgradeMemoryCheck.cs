@@ -15,6 +15,9 @@ namespace Quorate.Replication.Upkeep.Alarms;
 /// </summary>
 internal static class UpgradeMemoryCheck
 {
+    /// <summary>A query takes one each for TCP, TLS and HTTP. The heartbeat interval is set to at least a round trip.</summary>
+    private const int RoundTrips = 3;
+
     /// <summary>
     /// How long a voter may be away before the quorum is taken to need this member. A restart normally takes less.
     /// </summary>
@@ -36,7 +39,7 @@ internal static class UpgradeMemoryCheck
         long limit = local.Options.Heap.DataLimit;
         for (long start = time.GetTimestamp(); time.GetElapsedTime(start) < s_patience;)
         {
-            PeerAnswer[] answers = await local.AskOthersAsync(voters, cancellation).ConfigureAwait(false);
+            PeerAnswer[] answers = await AskIfAnyIsOldAsync(local, voters, cancellation).ConfigureAwait(false);
             ContactListResponse?[] withRoom = [.. answers.Where(answer => answer.IsSound).Select(answer => answer.Cluster!.Report)
                 .Where(report => report is not { DataLimit: > 0 } || report.DataBytes < report.DataLimit)];
 
@@ -54,6 +57,31 @@ internal static class UpgradeMemoryCheck
 
             await time.PauseAsync(local.Options.ElectionTimeout, cancellation).ConfigureAwait(false);
         }
+    }
+
+    /// <summary>
+    /// Returns the responses of all other voters if one of them may run 0.6.0, and none otherwise. Writes may be waiting for this
+    /// member, so after the first response the others get only the time of a new connection to show that release.
+    /// </summary>
+    private static async Task<PeerAnswer[]> AskIfAnyIsOldAsync(MemberContext local, ClusterMember[] voters,
+        CancellationToken cancellation)
+    {
+        static bool MayBeOld(Task<PeerAnswer> asking) =>
+            asking is { IsCompletedSuccessfully: true, Result.Cluster.Report.HasPackableBytes: false };
+
+        Task<PeerAnswer>[] asked =
+            [.. voters.Where(voter => voter.Id != local.Id).Select(voter => local.AskAsync(voter, cancellation))];
+        List<Task<PeerAnswer>> open = [.. asked];
+        for (bool hasResponse = false; !hasResponse && open.Count > 0;)
+        {
+            hasResponse = (await open.TakeFirstAsync().ConfigureAwait(false)).IsSound;
+        }
+
+        Task<PeerAnswer[]> all = Task.WhenAll(asked);
+        await Task.WhenAny(all, local.Options.Time.PauseAsync(RoundTrips * local.Options.HeartbeatInterval, cancellation))
+            .ConfigureAwait(false);
+        cancellation.ThrowIfCancellationRequested();
+        return asked.Any(MayBeOld) ? await all.ConfigureAwait(false) : [];
     }
 
     private static BootstrapException Refusal(long data, long limit) => new("this member has too little memory for the data: "
