@@ -36,6 +36,31 @@ public sealed class WebProxiesTests
     public void Loopback_hosts_and_hosts_in_NO_PROXY_bypass_the_HTTP_proxy(string direct, string host, bool isDirect) =>
         Assert.Equal(isDirect, new WebProxies(Proxy, direct).For(host, 2379) is null);
 
+    [Theory]
+    [InlineData("http://", "user@corp:pw", "user@corp:pw")]
+    [InlineData("http://", @"OFFICE\user:pw", @"OFFICE\user:pw")]
+    [InlineData("http://", "user:p#w/?%", "user:p#w/?%")]
+    [InlineData("http://", "us%65r:p%40w", "user:p@w")]
+    [InlineData("", "user:p://w", "user:p://w")]
+    public void A_login_need_not_be_escaped(string scheme, string login, string expected)
+    {
+        Uri proxy = new WebProxies($"{scheme}{login}@proxy.example:3128", "").For("a.example", 2379)!;
+
+        Assert.Equal(("http", "proxy.example:3128", expected),
+            (proxy.Scheme, proxy.Authority, Uri.UnescapeDataString(proxy.UserInfo)));
+    }
+
+    [Fact]
+    public void A_malformed_proxy_fails_only_the_connections_that_need_it_and_is_not_quoted()
+    {
+        var proxies = new WebProxies("http://user:hidden@proxy.example:port", "direct.example");
+
+        Assert.Null(proxies.For("127.0.0.1", 2379));
+        Assert.Null(proxies.For("direct.example", 2379));
+        Assert.Equal("HTTPS_PROXY is not the URL of a web proxy, such as http://user:password@host:3128",
+            Assert.Throws<IOException>(() => proxies.For("a.example", 2379)).Message);
+    }
+
     /// <summary>Also checks that the reported proxy URL does not contain the proxy's password.</summary>
     [Fact]
     public void WebProxies_reports_the_use_of_an_HTTP_proxy_only_once_per_target_host()

@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Quorate.Etcdctl.Diagnosis;
+using Quorate.Transport.Proxies;
 
 namespace Quorate.Tools.Tests;
 
@@ -24,5 +25,15 @@ public sealed class ConnectionCheckTests
 
         Assert.EndsWith("no connection within 2 s", causes[0]);
         Assert.All(causes[1..], cause => Assert.Matches("accepts connections.*quorum", cause));
+    }
+
+    [Fact]
+    public async Task A_malformed_web_proxy_is_named_as_the_cause()
+    {
+        var check = new ConnectionCheck(ConnectionFlags.Own, new WebProxies("http://proxy.invalid:port", ""));
+
+        string?[] causes = await check.FindCausesAsync(["etcd.invalid:2379"], tls: null, TestContext.Current.CancellationToken);
+
+        Assert.StartsWith("etcd.invalid:2379: HTTPS_PROXY is not the URL of a web proxy", Assert.Single(causes));
     }
 }

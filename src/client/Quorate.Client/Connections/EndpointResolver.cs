@@ -47,7 +47,7 @@ internal sealed class EndpointResolver(EtcdClientOptions options, ILookupClient?
     /// because the proxy resolves it.
     /// </summary>
     public bool IsName(EndpointAddress address) =>
-        address == s_domain || (address.Address is DnsEndPoint name && options.Proxies?.For(name.Host, name.Port) is null);
+        address == s_domain || (address.Address is DnsEndPoint name && options.Proxies?.Applies(name.Host, name.Port) != true);
 
     /// <summary>Resolves a name by one step: the domain to host names, a host name to IP addresses.</summary>
     /// <exception cref="SocketException">The name was not found.</exception>
@@ -85,7 +85,7 @@ internal sealed class EndpointResolver(EtcdClientOptions options, ILookupClient?
     private EndpointAddress Parse(string endpoint, int priority)
     {
         ClientEndpoint parsed = FileTlsOptions.ParseEndpoint(endpoint.Trim(), options.Tls);
-        bool isProxied = !parsed.IsUnix && options.Proxies?.For(parsed.Host, parsed.Port) is not null;
+        bool isProxied = !parsed.IsUnix && options.Proxies?.Applies(parsed.Host, parsed.Port) == true;
         return new EndpointAddress(parsed.ToUri(options.Tls is not null),
             isProxied ? new DnsEndPoint(parsed.Host, parsed.Port) : parsed.Place, parsed.ServerName, priority);
     }

@@ -16,7 +16,8 @@ namespace Quorate.Transport.Proxies;
 /// </param>
 internal sealed class WebProxies(string proxy, string direct, Action<string, string>? used = null)
 {
-    private readonly Uri? _proxy = Parse(proxy);
+    private readonly bool _isSet = !string.IsNullOrWhiteSpace(proxy);
+    private readonly Uri? _proxy = Parse(proxy.Trim());
     private readonly Rule[] _direct =
         [.. direct.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Select(Rule.Parse)];
     private readonly ConcurrentDictionary<string, bool> _reported = new();
@@ -27,42 +28,43 @@ internal sealed class WebProxies(string proxy, string direct, Action<string, str
     public static WebProxies FromEnvironment(Action<string, string>? used = null) =>
         new(Variable("HTTPS_PROXY"), Variable("NO_PROXY"), used);
 
-    /// <summary>Returns the proxy for connections to a host; null to connect directly.</summary>
+    /// <summary>Whether connections to a host must use the proxy.</summary>
     /// <param name="host">A host name or an IP address.</param>
-    public Uri? For(string host, int port)
+    public bool Applies(string host, int port)
     {
         string name = host.TrimEnd('.');
         _ = IPAddress.TryParse(name, out IPAddress? address);
-        if (_proxy is null || name.Equals("localhost", StringComparison.OrdinalIgnoreCase)
+        if (!_isSet || name.Equals("localhost", StringComparison.OrdinalIgnoreCase)
             || (address is not null && IPAddress.IsLoopback(address)) || _direct.Any(rule => rule.Matches(name, address, port)))
         {
-            return null;
+            return false;
         }
 
         string target = string.Create(CultureInfo.InvariantCulture, $"{host}:{port}");
-        if (used is not null && _reported.TryAdd(target, true))
+        if (used is not null && _proxy is not null && _reported.TryAdd(target, true))
         {
             used(_proxy.GetComponents(UriComponents.SchemeAndServer, UriFormat.UriEscaped), target);
         }
 
-        return _proxy;
+        return true;
     }
+
+    /// <summary>Returns the proxy for connections to a host; null to connect directly.</summary>
+    /// <exception cref="IOException">The proxy's URL is malformed. It is not quoted, because it may have a password.</exception>
+    public Uri? For(string host, int port) => !Applies(host, port) ? null
+        : _proxy ?? throw new IOException("HTTPS_PROXY is not the URL of a web proxy, such as http://user:password@host:3128");
 
     private static string Variable(string name) => Environment.GetEnvironmentVariable(name) is { Length: > 0 } value ? value
         : Environment.GetEnvironmentVariable(name.ToLowerInvariant()) ?? "";
 
+    /// <summary>Returns null if the URL is malformed. All before its last @ is the login, escaped or not.</summary>
     private static Uri? Parse(string text)
     {
-        text = text.Trim();
-        if (text.Length == 0)
-        {
-            return null;
-        }
-
-        string url = text.Contains("://", StringComparison.Ordinal) ? text : $"http://{text}";
-        return Uri.TryCreate(url, UriKind.Absolute, out Uri? uri)
-            ? uri
-            : throw new IOException($"HTTPS_PROXY is not the URL of a web proxy: {text}");
+        (string scheme, string rest) = text.Split("://", 2) is [var before, var after] && Uri.CheckSchemeName(before)
+            ? (before, after) : (Uri.UriSchemeHttp, text);
+        int at = rest.LastIndexOf('@');
+        string login = at < 0 ? "" : $"{Uri.EscapeDataString(Uri.UnescapeDataString(rest[..at]))}@";
+        return Uri.TryCreate($"{scheme}://{login}{rest[(at + 1)..]}", UriKind.Absolute, out Uri? uri) ? uri : null;
     }
 
     /// <summary>An entry of NO_PROXY.</summary>

@@ -141,7 +141,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         Balancing balancing = Balancing.RoundRobin, bool waits = true, Func<EtcdClientOptions, EtcdClientOptions>? adjust = null)
     {
         EtcdClientOptions options = connection.ToOptions(targets);
-        Watch(targets, (FileTlsOptions?)options.Tls, new ConnectionCheck(connection.Names));
+        Watch(targets, (FileTlsOptions?)options.Tls, new ConnectionCheck(connection.Names, options.Proxies));
         TimeSpan? timeout = command.HasTimeout(flags) ? CommandTimeout : null;
         options = options with { Balancing = balancing, CallTimeout = timeout, WaitsForMember = waits };
         return new EtcdClient(adjust?.Invoke(options) ?? options);

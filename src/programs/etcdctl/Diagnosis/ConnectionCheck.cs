@@ -10,6 +10,7 @@ using Quorate.Protocol.Text;
 using Quorate.Tools;
 using Quorate.Transport;
 using Quorate.Transport.Issuing;
+using Quorate.Transport.Proxies;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Etcdctl.Diagnosis;
@@ -18,7 +19,8 @@ namespace Quorate.Etcdctl.Diagnosis;
 /// Determines why an endpoint does not answer. After a call has failed, it connects to the endpoint again, step by step.
 /// </summary>
 /// <param name="names">The flags that the advice names, which differ for the destination of "make-mirror".</param>
-internal sealed class ConnectionCheck(CredentialFlags names)
+/// <param name="proxies">The web proxies of the calls; null if they use none.</param>
+internal sealed class ConnectionCheck(CredentialFlags names, WebProxies? proxies = null)
 {
     private const byte AlertRecord = 0x15;
     private const byte SettingsFrame = 4;
@@ -73,6 +75,8 @@ internal sealed class ConnectionCheck(CredentialFlags names)
         limit.CancelAfter(s_limit);
         try
         {
+            // This throws if the endpoint needs a web proxy whose URL is malformed.
+            _ = target.IsUnix ? null : proxies?.For(target.Host, target.Port);
             if (!target.UsesTls(tls is not null))
             {
                 return await AskPlainAsync(place, limit.Token).ConfigureAwait(false) switch

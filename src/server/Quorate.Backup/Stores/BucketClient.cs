@@ -119,7 +119,7 @@ internal sealed class BucketClient : IDisposable
                     : attempt == FirstAttempts || IsTimeout(error);
                 if (!retries || gaveUp || !MayPass(error))
                 {
-                    string message = $"cannot {verb} {PathOf(name).TrimEnd('/')}: {Explain(error)}";
+                    string message = $"cannot {verb} {PathOf(name).TrimEnd('/')}: {AwsErrorText.WithoutSecrets(Explain(error))}";
                     throw retries && NeedsRestart(error)
                         ? new BackupException($"{message}. Credentials in variables are renewed only by a restart")
                         : new IOException(message, error);

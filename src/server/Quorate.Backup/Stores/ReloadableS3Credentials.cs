@@ -25,7 +25,7 @@ internal sealed class ReloadableS3Credentials : AWSCredentials
         catch (AmazonClientException error)
         {
             throw new BackupException("no credentials for S3: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or AWS_PROFILE.\n"
-                + error.Message.TrimEnd());
+                + AwsErrorText.WithoutSecrets(error.Message).TrimEnd());
         }
     }
 

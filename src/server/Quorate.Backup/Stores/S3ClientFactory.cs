@@ -50,7 +50,8 @@ internal static class S3ClientFactory
         catch (Exception error) when (error is AmazonClientException or ArgumentException or InvalidDataException or IOException
             or InvalidOperationException or UnauthorizedAccessException)
         {
-            throw BackupException.InvalidArgument($"the settings for S3 cannot be used: {error.Message}");
+            throw BackupException.InvalidArgument(
+                $"the settings for S3 cannot be used: {AwsErrorText.WithoutSecrets(error.Message)}");
         }
     }
 
@@ -84,8 +85,8 @@ internal static class S3ClientFactory
         }
         catch (AmazonClientException error)
         {
-            throw BackupException.InvalidArgument(
-                $"the AWS SDK cannot read the profile {name}: {LibraryErrorRewriter.OfAwsProfile(error) ?? error.Message}");
+            throw BackupException.InvalidArgument($"the AWS SDK cannot read the profile {name}: "
+                + AwsErrorText.WithoutSecrets(LibraryErrorRewriter.OfAwsProfile(error) ?? error.Message));
         }
     }
 

@@ -79,6 +79,26 @@ public sealed class S3SettingsTests : S3Fixture, IDisposable
         Assert.Contains("of-variable.pem", Assert.Throws<BackupException>(() => Open()).Message);
     }
 
+    [Fact]
+    public void A_malformed_line_of_the_profile_is_named_but_not_quoted()
+    {
+        File.WriteAllText($"{_root}/credentials", "[quorate]\naws_access_key_id=first\naws_secret_access_key: hidden\n");
+
+        Assert.Equal($"the settings for S3 cannot be used: line 3 of {_root}/credentials is neither [profile] nor name = value",
+            Assert.Throws<BackupException>(() => Open()).Message);
+    }
+
+    [Fact]
+    public void The_login_of_a_web_proxy_is_not_quoted()
+    {
+        Service.Fault = (_, _) => throw new HttpRequestException(
+            "The proxy tunnel request to proxy 'http://user:hidden@proxy.example:3128/' failed with status code '403'.");
+
+        string message = Assert.Throws<IOException>(() => Open().Claim()).Message;
+
+        Assert.Contains("'http://proxy.example:3128/' failed with status code '403'", message);
+    }
+
     private void AcceptOnly(string id) => Service.Fault = (request, answer) =>
         request.Headers.GetValues("Authorization").First().Contains($"={id}/", StringComparison.Ordinal)
             ? answer() : FakeS3.Error(400, "ExpiredToken");
