@@ -13,12 +13,17 @@ namespace Quorate.Server.Tests.Hosting;
 /// <summary>The traces, debug log and diagnostic pages of a server (spec 06 §14.4, §16).</summary>
 public sealed class TracingTests : IDisposable
 {
+    private readonly List<string> _variables = [];
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-tracing").FullName;
     private readonly Place _place = Place.Find();
 
     private string ClientUrl => $"http://{_place.Address}:{_place.ClientPort}";
 
-    public void Dispose() => Directory.Delete(_directory, recursive: true);
+    public void Dispose()
+    {
+        _variables.ForEach(name => Environment.SetEnvironmentVariable(name, null));
+        Directory.Delete(_directory, recursive: true);
+    }
 
     [Fact]
     public async Task The_server_exports_trace_spans_with_request_attributes_to_the_OpenTelemetry_collector()
@@ -76,19 +81,37 @@ public sealed class TracingTests : IDisposable
     [Fact]
     public async Task Spans_have_the_resource_attributes_of_the_environment_unless_a_flag_sets_them()
     {
-        const string Variable = "OTEL_RESOURCE_ATTRIBUTES";
-        Environment.SetEnvironmentVariable(Variable, "cloud.region=north-7,service.name=overridden");
-        try
-        {
-            string text = await ExportAsync("127.0.0.1:");
+        Set("OTEL_RESOURCE_ATTRIBUTES", "cloud.region=north-7,service.name=overridden");
 
-            Assert.Contains("north-7", text);
-            Assert.DoesNotContain("overridden", text);
-        }
-        finally
-        {
-            Environment.SetEnvironmentVariable(Variable, null);
-        }
+        string text = await ExportAsync("127.0.0.1:");
+
+        Assert.Contains("north-7", text);
+        Assert.DoesNotContain("overridden", text);
+    }
+
+    [Theory]
+    [InlineData("tenant=a%2Cb", "[tenant=a,b]")]
+    [InlineData("zone=1, tenant = Basic%20YQ==", "[tenant=Basic YQ==]")]
+    [InlineData("malformed,in valid=1,line=a%0Ab,tenant=a,", "[tenant=a]")]
+    public async Task The_collector_gets_the_valid_headers_of_the_environment(string headers, string expected)
+    {
+        Set("OTEL_EXPORTER_OTLP_HEADERS", headers);
+
+        Assert.Contains(expected, await ExportAsync("127.0.0.1:"));
+    }
+
+    [Theory]
+    [InlineData("OTEL_EXPORTER_OTLP_HEADERS", "Bearer hidden")]
+    [InlineData("OTEL_DOTNET_EXPERIMENTAL_OTLP_RETRY", "hidden")]
+    public async Task An_invalid_variable_is_logged_without_its_value_and_does_not_end_the_member(string name, string value)
+    {
+        Set(name, value);
+
+        await using RunningServer server = await StartAsync("--enable-distributed-tracing",
+            $"--distributed-tracing-address={_place.Address}:{Place.Find().ClientPort}");
+
+        await server.Log.LineAsync("\"warn\"", "OTEL_");
+        Assert.DoesNotContain("hidden", server.Log.Text);
     }
 
     [Fact]
@@ -158,12 +181,19 @@ public sealed class TracingTests : IDisposable
         application.Run(async context =>
         {
             Assert.Equal("/opentelemetry.proto.collector.trace.v1.TraceService/Export", context.Request.Path.Value);
+            received.Write(Encoding.Latin1.GetBytes($"[tenant={context.Request.Headers["tenant"]}]"));
             await context.Request.Body.CopyToAsync(received, context.RequestAborted);
             context.Response.ContentType = "application/grpc";
             context.Response.AppendTrailer("grpc-status", "0");
             await context.Response.Body.WriteAsync(new byte[5], context.RequestAborted);
         });
         return application;
+    }
+
+    private void Set(string variable, string value)
+    {
+        _variables.Add(variable);
+        Environment.SetEnvironmentVariable(variable, value);
     }
 
     /// <summary>Returns what a collector receives from a member that serves one put.</summary>

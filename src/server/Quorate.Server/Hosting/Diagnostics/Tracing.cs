@@ -29,27 +29,22 @@ internal sealed class Tracing : IDisposable
             return;
         }
 
-        var collector = ClientEndpoint.Parse(url);
-        string instance = flags.InstanceId.Value;
-        ResourceBuilder resource = ResourceBuilder.CreateEmpty().AddEnvironmentVariableDetector()
-            .AddService(flags.ServiceName.Value, autoGenerateServiceInstanceId: false,
-                serviceInstanceId: instance.Length > 0 ? instance : null);
-        _provider = Sdk.CreateTracerProviderBuilder()
-            .AddSource(RequestSpans.Source)
-            .SetResourceBuilder(resource)
-            .SetSampler(new ParentBasedSampler(new TraceIdRatioBasedSampler(flags.SamplingRate.Value / Million)))
-            .AddOtlpExporter(exporter =>
-            {
-                exporter.Endpoint = collector.ToUri(hasTlsOptions: false);
-                exporter.Protocol = OtlpExportProtocol.Grpc;
-                exporter.HttpClientFactory = () => CreateHttpClient(collector, log);
-            })
-            .Build();
+        try
+        {
+            _provider = CreateProvider(flags, ClientEndpoint.Parse(url), log);
+        }
+        catch (Exception invalid)
+        {
+            // The library reads many variables, and throws exceptions of many types. Their messages may quote a token.
+            log.Warn("no traces are exported, because an OTEL_ variable is invalid", ("error", invalid.GetType().Name));
+            return;
+        }
+
         log.Info("distributed tracing setup enabled");
         log.Write(LogLevel.Debug, "distributed tracing enabled",
         [
             ("address", flags.Address.Value), ("service-name", flags.ServiceName.Value),
-            ("service-instance-id", instance), ("sampling-rate", flags.SamplingRate.Value),
+            ("service-instance-id", flags.InstanceId.Value), ("sampling-rate", flags.SamplingRate.Value),
         ]);
     }
 
@@ -66,12 +61,49 @@ internal sealed class Tracing : IDisposable
         _ => $"http://{target}",
     };
 
-    private static HttpClient CreateHttpClient(ClientEndpoint collector, EtcdLog log)
+    private static TracerProvider CreateProvider(TracingFlags flags, ClientEndpoint collector, EtcdLog log)
+    {
+        string instance = flags.InstanceId.Value;
+        ResourceBuilder resource = ResourceBuilder.CreateEmpty().AddEnvironmentVariableDetector()
+            .AddService(flags.ServiceName.Value, autoGenerateServiceInstanceId: false,
+                serviceInstanceId: instance.Length > 0 ? instance : null);
+        return Sdk.CreateTracerProviderBuilder()
+            .AddSource(RequestSpans.Source)
+            .SetResourceBuilder(resource)
+            .SetSampler(new ParentBasedSampler(new TraceIdRatioBasedSampler(flags.SamplingRate.Value / Million)))
+            .AddOtlpExporter(exporter =>
+            {
+                // The library would unescape the headers before it splits them, and so trip over a comma in a value.
+                string headers = exporter.Headers ?? "";
+                exporter.Headers = null;
+                exporter.Endpoint = collector.ToUri(hasTlsOptions: false);
+                exporter.Protocol = OtlpExportProtocol.Grpc;
+                exporter.HttpClientFactory = () => CreateHttpClient(collector, headers, log);
+            })
+            .Build();
+    }
+
+    /// <param name="headers">Pairs of name=value with commas between them, whose values are percent-encoded.</param>
+    private static HttpClient CreateHttpClient(ClientEndpoint collector, string headers, EtcdLog log)
     {
         var proxies = WebProxies.FromEnvironment((proxy, target) =>
             log.Info("sending traces through a web proxy", ("address", target), ("proxy", proxy)));
         var connector = new HttpConnector(TlsClient.Default, proxies);
-        return new HttpClient(
+        var client = new HttpClient(
             collector.IsUnix ? connector.CreateHandler(collector.Place, collector.ServerName) : connector.CreateHandler());
+        foreach ((int index, string pair) in headers.Split(',', StringSplitOptions.TrimEntries).Index())
+        {
+            if (pair.Length > 0 && !TryAddHeader(client, pair))
+            {
+                log.Warn("ignored a malformed header in OTEL_EXPORTER_OTLP_HEADERS", ("position", index + 1));
+            }
+        }
+
+        return client;
     }
+
+    private static bool TryAddHeader(HttpClient client, string pair) =>
+        pair.Split('=', 2, StringSplitOptions.TrimEntries) is [var name, var encoded]
+        && Uri.UnescapeDataString(encoded) is var value && !value.AsSpan().ContainsAnyExceptInRange(' ', '~')
+        && client.DefaultRequestHeaders.TryAddWithoutValidation(name, value);
 }
