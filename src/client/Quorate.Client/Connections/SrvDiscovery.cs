@@ -33,9 +33,8 @@ internal static class SrvDiscovery
             string query = SrvLookup.RecordName(SrvLookup.WithSuffix(name, service), domain);
             try
             {
-                IEnumerable<string> fullNames = (names ?? ResolverSettings.Own).FullNames(query);
                 IReadOnlyList<SrvTarget> targets =
-                    await SrvLookup.QueryAsync(fullNames, lookup, cancellation).ConfigureAwait(false);
+                    await SrvLookup.QueryAsync(query, lookup, names, cancellation).ConfigureAwait(false);
                 found.AddRange(
                     targets.Select(each => new SrvMemberAddress(each.Host, each.Port, each.Priority, each.Weight, isSecure)));
                 if (targets.Count == 0)

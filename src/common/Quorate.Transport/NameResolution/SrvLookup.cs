@@ -12,25 +12,36 @@ internal static class SrvLookup
     /// <summary>Returns the DNS name of a service's records, for example _etcd-client._tcp.example.org.</summary>
     public static string RecordName(string service, string domain) => $"_{service}._tcp.{domain}";
 
-    /// <summary>Queries names until one has records, and returns those by priority. Empty if no name has any.</summary>
+    /// <summary>
+    /// Queries a name with the search domains until one has records, and returns those by priority. Empty if none has any.
+    /// </summary>
     /// <param name="lookup">The DNS client; null for one that uses the system's name servers.</param>
-    /// <exception cref="DnsResponseException">No name server has answered.</exception>
+    /// <param name="settings">The source of the search domains; null for those of this machine.</param>
+    /// <exception cref="DnsResponseException">There are no records, and a query got no answer.</exception>
     public static async Task<IReadOnlyList<SrvTarget>> QueryAsync(
-        IEnumerable<string> names, ILookupClient? lookup, CancellationToken cancellation)
+        string name, ILookupClient? lookup, ResolverSettings? settings, CancellationToken cancellation)
     {
         lookup ??= ResolverSettings.System;
-        foreach (string name in names)
+        DnsResponseException? failure = null;
+        foreach (string fullName in (settings ?? ResolverSettings.Own).FullNames(name))
         {
-            IDnsQueryResponse answer =
-                await lookup.QueryAsync(name, QueryType.SRV, cancellationToken: cancellation).ConfigureAwait(false);
-            SrvTarget[] targets = [.. answer.Answers.OfType<SrvRecord>().OrderBy(record => record.Priority).Select(ToTarget)];
-            if (targets.Length > 0)
+            try
             {
-                return targets;
+                IDnsQueryResponse answer =
+                    await lookup.QueryAsync(fullName, QueryType.SRV, cancellationToken: cancellation).ConfigureAwait(false);
+                if (answer.Answers.OfType<SrvRecord>().OrderBy(record => record.Priority).ToArray() is [_, ..] records)
+                {
+                    return Array.ConvertAll(records, ToTarget);
+                }
+            }
+            catch (DnsResponseException error) when (!cancellation.IsCancellationRequested)
+            {
+                // A search domain whose name servers are down must not hide the records under another name.
+                failure = error;
             }
         }
 
-        return [];
+        return failure is null ? [] : throw failure;
     }
 
     private static SrvTarget ToTarget(SrvRecord record) =>

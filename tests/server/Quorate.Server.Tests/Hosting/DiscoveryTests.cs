@@ -2,13 +2,14 @@ using Quorate.Client;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Discovery;
 using Quorate.Server.Tests.Security;
+using Quorate.Transport.NameResolution;
 
 namespace Quorate.Server.Tests.Hosting;
 
 /// <summary>Members of a new cluster find each other through DNS or a discovery service (spec 04 §8.10, §8.11).</summary>
 public sealed class DiscoveryTests
 {
-    /// <summary>Also checks that discovery fails if the local member has no SRV record.</summary>
+    /// <summary>Also checks the search domains, and that discovery fails if the local member has no SRV record.</summary>
     [Fact]
     public async Task DNS_discovery_builds_the_initial_cluster_from_SRV_records()
     {
@@ -18,16 +19,19 @@ public sealed class DiscoveryTests
             ["_etcd-server-blue._tcp.example.org"] = [(0, 0, 2380, "127.1.1.2")],
         });
         using var log = new RecordedLog();
+        var names = new ResolverSettings(["search other.example org", "options ndots:5"]);
         Task<string> Find(params string[] arguments)
         {
             EtcdOptions options = Options(["--initial-advertise-peer-urls=http://127.1.1.1:2380", .. arguments]);
-            return new DnsDiscovery(options.Name, options.Clustering, log.Log, server.Lookup)
+            return new DnsDiscovery(options.Name, options.Clustering, log.Log, server.Lookup, names)
                 .FindAsync(TestContext.Current.CancellationToken);
         }
 
         Assert.Equal("me=http://127.1.1.1:2380,0=http://127.1.1.1:2390,1=http://127.1.1.2:2380",
             await Find("--discovery-srv=example.org"));
         Assert.Contains("got bootstrap from DNS for etcd-server", log.Text);
+        Assert.Equal("me=http://127.1.1.1:2380,0=http://127.1.1.1:2390,1=http://127.1.1.2:2380",
+            await Find("--discovery-srv=example"));
 
         IOException error =
             await Assert.ThrowsAsync<IOException>(() => Find("--discovery-srv=example.org", "--discovery-srv-name=blue"));

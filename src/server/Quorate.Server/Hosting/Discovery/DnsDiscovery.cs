@@ -11,7 +11,9 @@ namespace Quorate.Server.Hosting.Discovery;
 /// <summary>Finds the members of a new cluster through the SRV records of a domain (spec 06 §8.4, RFC 2782).</summary>
 /// <param name="name">The name of this member.</param>
 /// <param name="lookup">The DNS client; null for the system's name servers.</param>
-internal sealed class DnsDiscovery(string name, ClusteringFlags clustering, EtcdLog log, ILookupClient? lookup = null)
+/// <param name="names">The source of the search domains; null for those of this machine.</param>
+internal sealed class DnsDiscovery(string name, ClusteringFlags clustering, EtcdLog log, ILookupClient? lookup = null,
+    ResolverSettings? names = null)
 {
     private static readonly (string Service, string Scheme)[] s_services =
         [("etcd-server-ssl", "https"), ("etcd-server", "http")];
@@ -58,7 +60,7 @@ internal sealed class DnsDiscovery(string name, ClusteringFlags clustering, Etcd
     private async Task<List<string>> FindMembersAsync(string service, string scheme, CancellationToken cancellation)
     {
         string query = SrvLookup.RecordName(service, clustering.Discovery.Srv.Value);
-        IReadOnlyList<SrvTarget> targets = await SrvLookup.QueryAsync([query], lookup, cancellation).ConfigureAwait(false);
+        IReadOnlyList<SrvTarget> targets = await SrvLookup.QueryAsync(query, lookup, names, cancellation).ConfigureAwait(false);
         if (targets.Count == 0)
         {
             throw new IOException($"lookup {query}: no such host");
