@@ -19,6 +19,12 @@ public sealed class LayoutTests
     public void Conditional_expressions_are_not_nested() =>
         AssertNone(Checkout.Sources.SelectMany(StyleRules.FindNestedConditionals));
 
+    /// <summary>On Unix, the methods of .NET return normally even if the disk has refused the data.</summary>
+    [Fact]
+    public void Files_are_synced_only_through_FileSync() => Assert.Equal(["src/server/Quorate.Storage/Files/FileSync.cs"],
+        Checkout.Sources.Where(file => file.Text.Contains("FlushToDisk", StringComparison.OrdinalIgnoreCase)
+            || file.Text.Contains("Flush(true)", StringComparison.Ordinal)).Select(file => file.Path));
+
     [Fact]
     public void Imports_are_sorted() => AssertNone(Checkout.AllSources.SelectMany(StyleRules.FindUnsortedImports));
 

@@ -56,15 +56,29 @@ internal static class SnapshotCommand
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            string reason = error switch
-            {
-                DirectoryNotFoundException => "no such file or directory",
-                UnauthorizedAccessException => "permission denied",
-                _ => error.Message,
-            };
-            throw new CommandException(ExitCodes.Interrupted, $"could not open {path}.part (open {path}.part: {reason})");
+            throw new CommandException(ExitCodes.Interrupted, $"could not write {path} ({ReasonOf(error)})");
         }
     }
+
+    private static PartialFile Open(string path)
+    {
+        try
+        {
+            return new PartialFile(path);
+        }
+        catch (Exception error) when (error is IOException or UnauthorizedAccessException)
+        {
+            throw new CommandException(ExitCodes.Interrupted,
+                $"could not open {path}.part (open {path}.part: {ReasonOf(error)})");
+        }
+    }
+
+    private static string ReasonOf(Exception error) => error switch
+    {
+        DirectoryNotFoundException => "no such file or directory",
+        UnauthorizedAccessException => "permission denied",
+        _ => error.Message,
+    };
 
     /// <summary>
     /// Returns the first endpoint that completes a linearizable read. That rules out a member that is cut off from the cluster,
@@ -99,7 +113,7 @@ internal static class SnapshotCommand
         const int HashSize = 32, Sector = 512;
         await using EtcdClient client = await context.ConnectAsync(endpoints).ConfigureAwait(false);
         await CtlContext.WaitForMemberAsync(client, CancellationToken.None, context.CommandTimeout).ConfigureAwait(false);
-        using var partial = new PartialFile(path);
+        using PartialFile partial = Open(path);
         FileStream file = partial.Stream;
         Log("created temporary db file", ("path", partial.Name));
         long started = Stopwatch.GetTimestamp();

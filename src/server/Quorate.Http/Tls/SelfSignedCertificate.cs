@@ -3,6 +3,7 @@ using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Quorate.Server.Logging;
+using Quorate.Storage.Files;
 using Quorate.Transport.Tls;
 
 namespace Quorate.Http.Tls;
@@ -126,6 +127,6 @@ internal static class SelfSignedCertificate
 
         using var file = new FileStream(path, options);
         file.Write(Encoding.ASCII.GetBytes($"{text}\n"));
-        file.Flush(flushToDisk: true);
+        FileSync.Run(file);
     }
 }
