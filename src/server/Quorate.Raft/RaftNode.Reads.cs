@@ -98,7 +98,15 @@ public sealed partial class RaftNode
         }
 
         _pendingReads.Enqueue((request, _log.Committed));
-        BroadcastHeartbeat();
+        ReadOnlyMemory<byte> context = ReadContext();
+        foreach ((ulong member, Progress progress) in _others)
+        {
+            // A learner's response confirms nothing. It needs a heartbeat only if its own read would wait for the commit index.
+            if (!progress.IsLearner || (member == request.From && request.Commit < _log.Committed))
+            {
+                SendHeartbeat(member, progress, context);
+            }
+        }
     }
 
     /// <summary>

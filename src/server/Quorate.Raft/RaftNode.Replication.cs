@@ -49,13 +49,12 @@ public sealed partial class RaftNode
     /// Sends a member the entries that it lacks, as far as flow control allows. Returns true if something was sent
     /// (spec 08 §8.1).
     /// </summary>
-    private bool SendAppend(ulong member, Progress progress, bool evenIfEmpty)
-    {
-        if (progress.IsPaused)
-        {
-            return false;
-        }
+    private bool SendAppend(ulong member, Progress progress, bool evenIfEmpty) =>
+        !progress.IsPaused && SendAppendNow(member, progress, evenIfEmpty);
 
+    /// <summary>Sends an append even while the flow is paused, but then without entries.</summary>
+    private bool SendAppendNow(ulong member, Progress progress, bool evenIfEmpty)
+    {
         ulong previous = progress.Next - 1;
         ulong? previousTerm = _log.TermAt(previous);
         if (previousTerm is null)
@@ -63,8 +62,7 @@ public sealed partial class RaftNode
             return SendSnapshot(member, progress);
         }
 
-        bool windowFull = progress.State == ProgressState.Replicate && progress.Inflights.IsFull;
-        Entry[] entries = windowFull ? [] : _log.Slice(progress.Next, _log.LastIndex, _options.MaxSizePerMessage);
+        Entry[] entries = progress.FlowPaused ? [] : _log.Slice(progress.Next, _log.LastIndex, _options.MaxSizePerMessage);
         if (entries.Length == 0 && !evenIfEmpty)
         {
             return false;
@@ -349,13 +347,18 @@ public sealed partial class RaftNode
         AnswerHeartbeat(message);
     }
 
+    /// <summary>
+    /// The appends that the member has not acknowledged may be lost, so it gets another one, whose response shows where its log
+    /// ends. That does not resume a paused flow. The appends may just as well be on their way, and every round of reads causes a
+    /// response, so a distant member would get the same entries hundreds of times.
+    /// </summary>
     private void HandleHeartbeatResponse(Message message, Progress progress)
     {
         progress.RecentActive = true;
-        progress.FlowPaused = false;
-        if (progress.Match < _log.LastIndex || progress.State == ProgressState.Probe)
+        if (progress.State == ProgressState.Probe
+            || (progress.State == ProgressState.Replicate && progress.Match < _log.LastIndex))
         {
-            SendAppend(message.From, progress, evenIfEmpty: true);
+            SendAppendNow(message.From, progress, evenIfEmpty: true);
         }
 
         NoteIdleness(message, progress);

@@ -41,8 +41,8 @@ public sealed class Progress(Inflights inflights, ulong next)
     public ulong SentCommit { get; set; }
 
     /// <summary>
-    /// True if no append may be sent until the member answers: a probe is under way, the window of unacknowledged appends is
-    /// full, or the sending of a snapshot has just ended.
+    /// True if no entries may be sent until the member answers an append: a probe is under way, the window of unacknowledged
+    /// appends is full, or the sending of a snapshot has just ended.
     /// </summary>
     public bool FlowPaused { get; set; }
 
