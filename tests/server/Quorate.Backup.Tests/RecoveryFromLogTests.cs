@@ -4,11 +4,12 @@ using Quorate.Backup.Restore;
 using Quorate.Client;
 using Quorate.Etcdutl.Commands;
 using Quorate.Server.Hosting;
+using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
 namespace Quorate.Backup.Tests;
 
-/// <summary>Tests "etcdutl recover" for a lone member whose log has no matching database.</summary>
+/// <summary>Tests "etcdutl recover" on the directory of a lone member, mostly without a database that matches its log.</summary>
 public sealed class RecoveryFromLogTests : IDisposable
 {
     private const string PeerUrl = "http://localhost:2380";
@@ -67,6 +68,30 @@ public sealed class RecoveryFromLogTests : IDisposable
 
         Assert.All([true, false], salvages => Assert.Contains("belong to different clusters", Assert.Throws<BackupException>(
             () => DataDirectoryReader.Read($"{_folder}/own", $"{_folder}/other/member/wal", TimeSpan.Zero, salvages)).Message));
+    }
+
+    /// <summary>Empty members would not find it on the host of a learner, which no --join lists.</summary>
+    [Theory]
+    [InlineData(0, "voter", "start this one with that directory")]
+    [InlineData(1, "learner", "unless their --join lists http://r:2379.\nSo move that directory to the host of a voter")]
+    public async Task Recover_leads_to_a_cluster_on_the_host_of_a_voter(uint learnerLead, string chosen, string advice)
+    {
+        await WriteAsync("voter", keysBefore: 0);
+        DirectoryReport voter = DataDirectoryReader.Read($"{_folder}/voter", "", TimeSpan.Zero, salvages: true);
+        var replica = new ClusterMember(4, ["http://r:2380"], "r", ["http://r:2379"], IsLearner: true);
+        DirectoryReport learner = voter with
+        {
+            Path = "learner",
+            MemberId = replica.Id,
+            LastIndex = voter.LastIndex + learnerLead,
+            Cluster = voter.Cluster with { Members = voter.Cluster.Sorted.Append(replica).ToDictionary(each => each.Id) },
+        };
+
+        var survivors = new SurvivingMembers([learner, voter]);
+        List<string> steps = new RecoveryShellCommands(survivors, new PeerUrlChanges("", survivors), "new").Grow(false);
+
+        Assert.Equal(chosen, Path.GetFileName(survivors.Best.Path));
+        Assert.Contains(advice, string.Join('\n', steps));
     }
 
     private DirectoryReport DamageAndRead(string name, string damage)

@@ -71,8 +71,7 @@ internal sealed class RecoveryShellCommands(SurvivingMembers survivors, PeerUrlC
             lines.Add($"Start it without --wal-dir: the new log is in {output}/member/wal.");
         }
 
-        lines.Add("Members with --join need none of the commands below: start this one with that directory, and the others with "
-            + "empty ones.");
+        lines.Add(DescribeJoin(first));
         lines.AddRange([$"{Hosts} Next:", Start(first, output, []), .. UnsetEndpoints()]);
         lines.AddRange(Add([first], survivors.Best.Cluster.Sorted.Where(member => member.Id != first.Id).Select(addresses.Move)));
         lines.Add("Never start a member on its old directory again: it belongs to the old cluster.");
@@ -84,6 +83,17 @@ internal sealed class RecoveryShellCommands(SurvivingMembers survivors, PeerUrlC
 
         return lines;
     }
+
+    /// <summary>
+    /// Empty members look for their cluster only at the URLs of --join, which normally list the voters. A member with --join
+    /// publishes its own name and URLs when it starts, so any voter's host can run the directory of a learner.
+    /// </summary>
+    private string DescribeJoin(ClusterMember first) => "Members with --join need none of the commands below"
+        + (survivors.Best.LastKnown.IsLearner
+            ? $". But {survivors.NameOf(first.Id)} was a learner, and they would not find it unless their --join lists "
+                + $"{first.ClientUrls.DefaultIfEmpty("its client URL").First()}.\nSo move that directory to the host of a voter, "
+                + "and start that voter with it and its usual flags. Start the others, and the learner too, with empty ones."
+            : ": start this one with that directory, and the others with empty ones.");
 
     /// <summary>
     /// Returns a command that unsets ETCDCTL_ENDPOINTS, if it is set. The steps use --endpoints, which etcdctl refuses while that

@@ -30,9 +30,10 @@ internal sealed class SurvivingMembers
         }
 
         // Sort as Raft compares logs in an election: by last term, then by last index. The first directory then has every
-        // acknowledged entry that any of them has.
+        // acknowledged entry that any of them has. Among equal logs, a voter's comes first, because --join leads to its host.
         Reports = [.. reports.OrderByDescending(report => report.LastTerm).ThenByDescending(report => report.LastIndex)
-            .ThenBy(report => report.NeedsNewLog).ThenByDescending(report => report.DatabaseIndex)];
+            .ThenBy(report => report.NeedsNewLog).ThenBy(report => report.LastKnown.IsLearner)
+            .ThenByDescending(report => report.DatabaseIndex)];
         CheckForSecondCluster();
         Whole = [.. WithWholeLog.Where(report => report.DatabaseLoss is null).DistinctBy(report => report.MemberId)];
         Candidate = Whole.Count > 0 ? Whole[0] : Best;
