@@ -63,7 +63,7 @@ internal static class CtlProgram
     /// <summary>All commands with their help texts.</summary>
     public static CommandTable<CtlCommand> Table { get; } = new("etcdctl",
         "The command-line client for etcd.\n"
-        + "Most commands that use a cluster need a leader, and a voter as their endpoint.\n"
+        + "Most commands that use a cluster need a leader. Learners of Go etcd refuse most of them.\n"
         + "With authentication, most administrative commands need the root role.",
         s_sections,
     [

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
@@ -23,12 +24,32 @@ public sealed class DrainCommandTests
         Assert.Equal((0, "h1 has no seat, and can be destroyed\n"), (code, output));
     }
 
+    /// <summary>A learner that is no replica can be removed between the listing and the leader's response.</summary>
+    [Theory]
+    [InlineData(true, 1, "")]
+    [InlineData(false, 0, "r1 has no seat, and can be destroyed\n")]
+    public async Task A_learner_is_drained_only_if_it_is_no_longer_listed(bool stays, int expected, string printed)
+    {
+        var voter = new Host("h1", needsLogin: false) { Learners = new(["r1"]), KeepsLearners = stays };
+        await using FakeServer server = await voter.StartAsync();
+
+        (int code, string output, string error) = await InProcessEtcdctl.RunAsync(
+            [$"--endpoints={server.Endpoint}", "member", "drain", "r1", "--wait=1h"]);
+
+        Assert.Equal((expected, printed), (code, output));
+        Assert.Equal(stays, error.Contains("etcdctl member remove r1", StringComparison.Ordinal));
+    }
+
     /// <summary>The only voter of a cluster. If it has a successor, it is gone after its first response to a drain.</summary>
     private sealed class Host(string name, bool needsLogin)
     {
         private bool _isGone;
 
         public Host? Successor { get; set; }
+
+        public ConcurrentQueue<string> Learners { get; init; } = [];
+
+        public bool KeepsLearners { get; init; }
 
         public string Url { get; private set; } = "";
 
@@ -44,13 +65,26 @@ public sealed class DrainCommandTests
         public MemberListResponse List(ServerCallContext context)
         {
             Admit(context);
-            return new() { Header = new() { ClusterId = 1 }, Members = { new Member { Name = name, ClientURLs = { Url } } } };
+            return new()
+            {
+                Header = new() { ClusterId = 1 },
+                Members =
+                {
+                    new Member { Name = name, ClientURLs = { Url } },
+                    Learners.Select(learner => new Member { Name = learner, IsLearner = true }),
+                },
+            };
         }
 
         public DrainResponse Drain(ServerCallContext context)
         {
             Admit(context);
             _isGone = Successor is not null;
+            if (!KeepsLearners)
+            {
+                Learners.Clear();
+            }
+
             return Successor is null ? new() { Outcome = Outcome.Done }
                 : new() { Outcome = Outcome.Moving, IsKnown = true, SpareUrls = { Successor.Url } };
         }

@@ -23,11 +23,35 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
     private IEnumerable<string> _spareUrls = [];
     private bool _wasKnown;
 
-    /// <summary>Returns when the drain is done, and throws if the timeout for the whole drain passes first.</summary>
+    private bool IsListedAsLearner => _list!.Members.Any(member => member.IsLearner && member.Name == name);
+
+    /// <summary>
+    /// Returns when the drain is done. Throws if the timeout for the whole drain passes first, and at once for a replica. The
+    /// leader does not remove one, because a drain at shutdown also runs at each reboot.
+    /// </summary>
     /// <param name="wait">How long to keep trying while no leader reports that the drain is making progress.</param>
     public async Task RunAsync(TimeSpan wait, TimeSpan timeout)
     {
-        long begun = Stopwatch.GetTimestamp(), moved = begun;
+        long begun = Stopwatch.GetTimestamp();
+        await WaitUntilSeatlessAsync(begun, wait, timeout).ConfigureAwait(false);
+        if (IsListedAsLearner)
+        {
+            // The list is older than the leader's response, so a learner that is no replica may have been removed in between.
+            await WaitUntilSeatlessAsync(begun, wait, timeout).ConfigureAwait(false);
+        }
+
+        if (IsListedAsLearner)
+        {
+            throw new CommandException(ExitCodes.Error, $"{name} is a replica, which has no seat, and stays a member. Its host "
+                + $"may reboot. Before you destroy it, run `{ShellCommandText.Format(["etcdctl", "member", "remove", name])}`");
+        }
+    }
+
+    public ValueTask DisposeAsync() => _direct.DisposeAsync();
+
+    private async Task WaitUntilSeatlessAsync(long begun, TimeSpan wait, TimeSpan timeout)
+    {
+        long moved = Stopwatch.GetTimestamp();
         string? shown = null;
         while (await AskAsync(_direct).ConfigureAwait(false) is { Outcome: not Outcome.Done } state)
         {
@@ -53,8 +77,6 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
             await Task.Delay(s_pause).ConfigureAwait(false);
         }
     }
-
-    public ValueTask DisposeAsync() => _direct.DisposeAsync();
 
     /// <summary>
     /// Creates connections that log in at each member. A spare that has replaced a voter starts from a snapshot, so it does not

@@ -18,7 +18,7 @@ internal static class SpareCommands
         new("member drain", "<name> [options]",
             "Moves the seat of a host to a spare, and exits with 0 only when the host can be destroyed. Needs a leader that runs "
             + "Quorate 0.6.0 or later. The host takes no seat again until it restarts. It is safe to repeat, and to run for a "
-            + "spare",
+            + "spare. For a replica, it fails at once and changes nothing",
             "etcdctl member drain etcd03", flags => flags.Add(s_wait, s_timeout), DrainAsync),
         new("member pause-spares", "<duration>", "Keeps the spares from taking any seat for a time, except that of a drain",
             "etcdctl member pause-spares 2h", _ => { }, PauseAsync),
