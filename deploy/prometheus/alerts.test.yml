@@ -227,3 +227,21 @@ tests:
     promql_expr_test:
       - {expr: &skipped 'count(ALERTS{alertname="EtcdEntrySkipped", alertstate="firing"})', eval_time: 4m, exp_samples: []}
       - {expr: *skipped, eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}
+
+  - name: only a slow link between voters raises an alert
+    interval: 1m
+    input_series:
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="etcd", instance="m1", To="b2", le="0.2"}', values: 0x20}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="etcd", instance="m1", To="b2", le="+Inf"}', values: 0+10x20}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="etcd", instance="m1", To="d4", le="0.2"}', values: 0x20}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="etcd", instance="m1", To="d4", le="+Inf"}', values: 0+10x20}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="etcd", instance="r4", To="a1", le="0.2"}', values: 0x20}
+      - {series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="etcd", instance="r4", To="a1", le="+Inf"}', values: 0+10x20}
+      - {series: 'etcd_server_id{job="etcd", instance="m2", server_id="b2"}', values: 1x20}
+      - {series: 'etcd_server_is_learner{job="etcd", instance="m2"}', values: 0x20}
+      - {series: 'etcd_server_id{job="etcd", instance="r4", server_id="d4"}', values: 1x20}
+      - {series: 'etcd_server_is_learner{job="etcd", instance="r4"}', values: 1x20}
+    promql_expr_test:
+      - expr: 'count by (To) (ALERTS{alertname="EtcdPeerSlow", alertstate="firing"})'
+        eval_time: 18m
+        exp_samples: [{labels: '{To="b2"}', value: 1}]

@@ -181,8 +181,12 @@ groups:
           runbook: docs/operations/runbooks/slow-writes.md
           summary: 'Committing the database of etcd member {{ $labels.instance }} takes {{ $value | humanizeDuration }}'
 
+      # No write waits for a learner, and a replica may be far away.
       - alert: EtcdPeerSlow
-        expr: histogram_quantile(0.99, sum by (job, instance, To, le) (rate(etcd_network_peer_round_trip_time_seconds_bucket{job="etcd"}[5m]))) > 0.15
+        expr: >-
+          histogram_quantile(0.99, sum by (job, instance, To, le) (rate(etcd_network_peer_round_trip_time_seconds_bucket{job="etcd"}[5m]))) > 0.15
+          unless on (job, instance) etcd_server_is_learner{job="etcd"} == 1
+          unless on (job, To) label_replace(etcd_server_id{job="etcd"} and on (job, instance) etcd_server_is_learner{job="etcd"} == 1, "To", "$1", "server_id", "(.+)")
         for: 10m
         labels: {severity: warning}
         annotations:

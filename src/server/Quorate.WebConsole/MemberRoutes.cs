@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Quorate.Client;
 using Quorate.Client.Members;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.WebConsole;
 
@@ -21,7 +22,7 @@ internal static class MemberRoutes
             ["peerUrls"] = HealthVerdictJson.Texts(member.PeerUrls),
             ["clientUrls"] = HealthVerdictJson.Texts(member.ClientUrls),
             ["isLearner"] = member.IsLearner,
-            ["isReplica"] = member is { IsLearner: true, Report.StaysLearner: true },
+            ["isReplica"] = member.IsReplica,
             ["isLeader"] = member.IsLeader,
             ["zone"] = member.Zone,
             ["priority"] = member.Report.LeaderPriority,
@@ -42,13 +43,14 @@ internal static class MemberRoutes
         IEnumerable<string> urls = members.Where(member => !member.IsLearner)
             .SelectMany(member => call.Client.Connection.Endpoints.Resolver.JoinUrlsOf(member.ClientUrls, member.PeerUrls))
             .Distinct();
-        return new JsonObject { ["command"] = HealthVerdictJson.Texts(ReadNewcomer(call, members).JoinCommand(urls)) };
+        MemberStartCommand newcomer = await ReadNewcomerAsync(call, members);
+        return new JsonObject { ["command"] = HealthVerdictJson.Texts(newcomer.JoinCommand(urls)) };
     }
 
     /// <summary>Adds a member, and returns a command line for it that Go etcd accepts too.</summary>
     public static async Task<JsonObject> AddAsync(ConsoleCall call)
     {
-        MemberStartCommand newcomer = ReadNewcomer(call, Sort((await ReadMembersAsync(call)).Members));
+        MemberStartCommand newcomer = await ReadNewcomerAsync(call, Sort((await ReadMembersAsync(call)).Members));
         if (newcomer.PeerUrl.Length == 0)
         {
             throw new ArgumentException("Without --join, the cluster needs the peer URL first.");
@@ -88,14 +90,28 @@ internal static class MemberRoutes
     private static MemberInfo[] Sort(IEnumerable<Member> members) =>
         [.. members.Select(MemberInfo.Of).OrderBy(member => member.Name, StringComparer.Ordinal)];
 
-    private static MemberStartCommand ReadNewcomer(ConsoleCall call, MemberInfo[] members)
+    private static async Task<MemberStartCommand> ReadNewcomerAsync(ConsoleCall call, MemberInfo[] members)
     {
         var newcomer = MemberStartCommand.Of(call.Text("name"), call.Text("peerUrl"), call.Text("clientUrl"), members);
         MemberInfo? owner = Array.Find(members,
             member => member.Name == newcomer.Name || (member.IsStarted && member.PeerUrls.Contains(newcomer.PeerUrl)));
         string taken = owner?.Name == newcomer.Name ? "name" : "peer URL";
-        return owner is null ? newcomer with { IsLearner = call.Flag("isLearner") }
+        return owner is null ? newcomer with { IsLearner = call.Flag("isLearner"), MaxLearners = await ReadLimitAsync(call) }
             : throw new ArgumentException($"The member {owner.Name} has this {taken}.");
+    }
+
+    /// <summary>Returns the --max-learners of the member that responds; 0 if it does not tell, as Go etcd does not.</summary>
+    private static async Task<int> ReadLimitAsync(ConsoleCall call)
+    {
+        try
+        {
+            return (await call.Client.CallAsync((calls, options) => new Contacts.ContactsClient(calls)
+                .ContactListAsync(new ContactListRequest(), options), isRead: true, call.Cancellation)).MaxLearners;
+        }
+        catch (EtcdException)
+        {
+            return 0;
+        }
     }
 
     private static string? FindRemovalObstacle(ClusterVerdict verdict, MemberObservation member) => verdict.Voters switch
@@ -105,9 +121,11 @@ internal static class MemberRoutes
         _ => $"The cluster would lose its quorum: too few of the {verdict.Voters - 1} other voters are known to be up.",
     };
 
-    private sealed class Steps(ConsoleCall call, MemberStartCommand newcomer) : IProgress<MemberChangeProgress>
+    private sealed class Steps(ConsoleCall call, MemberStartCommand successor) : IProgress<MemberChangeProgress>
     {
-        public void Report(MemberChangeProgress value) => call.Report(new JsonObject
+        public void Report(MemberChangeProgress value) => Report(value, successor with { MaxLearners = value.MaxLearners });
+
+        private void Report(MemberChangeProgress value, MemberStartCommand newcomer) => call.Report(new JsonObject
         {
             ["text"] = value.Text,
             ["command"] = value.JoinUrls.Count > 0 ? HealthVerdictJson.Texts(newcomer.JoinCommand(value.JoinUrls)) : null,

@@ -16,6 +16,7 @@ public sealed class ClusterVerdictTests
     [InlineData("RSS", true, 0, "cannot lose a member", "member_down member_down")]
     [InlineData("RSSr", false, -1, "has no quorum", "no_quorum member_down member_down")]
     [InlineData("RRR", false, -1, "has no leader", "no_leader")]
+    [InlineData("DDSr", false, -1, "is out of reach", "no_leader")]
     public void Only_running_voters_count_towards_the_quorum(
         string members, bool hasLeader, int tolerance, string summary, string concerns)
     {
@@ -36,9 +37,14 @@ public sealed class ClusterVerdictTests
     [InlineData("RRRr", true, "etcdctl member promote m4 --wait=1m")]
     [InlineData("RR", true, "etcd --name NAME --join http://m1:2379,http://m2:2379")]
     [InlineData("RDD", false, "etcdutl recover DIR...")]
+    [InlineData("DDDr", false, null)]
     public void ClusterVerdict_suggests_a_command_that_fixes_the_first_cluster_problem_it_lists(
         string members, bool hasLeader, string? command) =>
         Assert.Equal(command, new ClusterVerdict([.. members.Select(Member)], hasLeader).Concerns[0].Command);
+
+    [Fact]
+    public void A_suggested_join_command_has_the_learner_limit_of_the_voters() => Assert.EndsWith(" --max-learners 3",
+        new ClusterVerdict([Member('R', 0).With(new() { MaxLearners = 3 }), Member('R', 1)], true).Concerns[0].Command);
 
     [Fact]
     public void No_removal_is_suggested_while_a_learner_joins() => Assert.DoesNotContain("remove",

@@ -155,6 +155,20 @@ public sealed class MemberCommandTests : IAsyncLifetime
         Assert.DoesNotMatch("[^\n -~]", output);
     }
 
+    [Theory]
+    [InlineData("simple", "r1    b2  replica  connected")]
+    [InlineData("json", "\"role\":\"learner\",\"isReplica\":true,")]
+    [InlineData("fields", "\"Role\" : \"learner\"\n\"IsReplica\" : true\n")]
+    public async Task Member_status_names_a_replica_and_keeps_its_role_for_programs(string format, string shown)
+    {
+        Add(0xb2, "r1").IsLearner = true;
+        _contacts.Response = new() { Header = s_header };
+        _contacts.Response.Contacts.Add(
+            new Contact { MemberId = 0xb2, IsConnected = true, Report = new() { StaysLearner = true } });
+
+        Assert.Contains(shown, (await RunAsync($"member status -w {format}")).Output, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task Columns_stay_aligned_behind_an_escaped_name()
     {
@@ -191,9 +205,12 @@ public sealed class MemberCommandTests : IAsyncLifetime
     }
 
     /// <summary>The new member never starts in this test, so "member replace" times out with exit code 5.</summary>
-    [Fact]
-    public async Task Member_replace_prints_how_to_start_the_new_member()
+    [Theory]
+    [InlineData(1, "", "")]
+    [InlineData(3, " --max-learners 3", "\nETCD_MAX_LEARNERS=\"3\"")]
+    public async Task Member_replace_prints_how_to_start_the_new_member(int learners, string flag, string variable)
     {
+        _contacts.Response = new() { Header = s_header, MaxLearners = learners };
         _members.Add(new Member { ID = 0xb2, IsLearner = true, PeerURLs = { "http://b2:2380" } });
         _members[0].Name = "$m1";
 
@@ -209,14 +226,14 @@ public sealed class MemberCommandTests : IAsyncLifetime
 
             Start the new member with an empty data directory. Add the flags of the others, such as TLS and compaction:
 
-            etcd --name 'it'\''s' --initial-advertise-peer-urls http://b2:2380 --join {_server.Endpoint}.a1
+            etcd --name 'it'\''s' --initial-advertise-peer-urls http://b2:2380 --join {_server.Endpoint}.a1{flag}
 
             Or with these variables, which Go etcd also has:
 
             ETCD_NAME="it's"
             ETCD_INITIAL_CLUSTER='$m1=http://a1:2380,it'\''s=http://b2:2380'
             ETCD_INITIAL_ADVERTISE_PEER_URLS="http://b2:2380"
-            ETCD_INITIAL_CLUSTER_STATE="existing"
+            ETCD_INITIAL_CLUSTER_STATE="existing"{variable}
 
             Waiting for it's to start
 

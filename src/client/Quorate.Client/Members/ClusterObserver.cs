@@ -147,6 +147,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             condition)
         {
             IsLeader = member.ID == leader,
+            IsReplica = contacts.Any(contact => contact.Report is { StaysLearner: true }),
             LacksTls = client.Endpoints.Resolver.RefusesAll(member.ClientURLs)
                 && plain.All(each => each != own && member.ClientURLs.Contains(each.Url!)),
             JoinUrls = client.Endpoints.Resolver.JoinUrlsOf(member.ClientURLs, member.PeerURLs),

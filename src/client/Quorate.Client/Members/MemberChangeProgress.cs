@@ -16,5 +16,8 @@ public sealed record MemberChangeProgress(MemberChangeStep Step, string Text)
     /// </summary>
     public MemberAddition? Addition { get; init; }
 
+    /// <summary>With <see cref="MemberChangeStep.WaitingForStart"/>: the voters' --max-learners; 0 if it is unknown.</summary>
+    internal int MaxLearners { get; init; }
+
     public override string ToString() => Text;
 }

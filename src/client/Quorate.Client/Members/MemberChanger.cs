@@ -265,6 +265,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
             Report(new(MemberChangeStep.WaitingForStart, $"Waiting for {goal.Name ?? "the new member"} to start")
             {
                 Name = goal.Name,
+                MaxLearners = Verdict.MaxLearners,
                 JoinUrls = [.. voters.Where(voter => voter != old || voters.Length == 1)
                     .SelectMany(voter => voter.JoinUrls).Distinct()],
                 Addition = absent is null ? null

@@ -6,6 +6,14 @@ namespace Quorate.Client.Members;
 internal sealed record MemberStartCommand(string Name, string PeerUrl, string ClientUrl = "", bool IsLearner = false)
 {
     /// <summary>
+    /// The voters' --max-learners; 0 if it is unknown. The new member needs the same. With a lower one, it does not join beside a
+    /// replica, because it would ignore learners that a Go member has added, and keep another member list.
+    /// </summary>
+    public int MaxLearners { get; init; }
+
+    private string[] LimitFlag => MaxLearners > 1 ? ["--max-learners", $"{MaxLearners}"] : [];
+
+    /// <summary>
     /// Checks the name and the URLs that a user has typed, and creates the record. If only the peer URL is given, the client URL
     /// gets its host and the next lower port that no other member uses on that host: 2379 for 2380.
     /// </summary>
@@ -46,7 +54,7 @@ internal sealed record MemberStartCommand(string Name, string PeerUrl, string Cl
     public string[] JoinCommand(IEnumerable<string> urls) =>
     [
         "etcd", "--name", Name, .. Flag("--initial-advertise-peer-urls", PeerUrl), .. Flag("--advertise-client-urls", ClientUrl),
-        "--join", string.Join(',', urls), .. IsLearner ? ["--join-as-learner"] : Array.Empty<string>(),
+        "--join", string.Join(',', urls), .. LimitFlag, .. IsLearner ? ["--join-as-learner"] : Array.Empty<string>(),
     ];
 
     /// <summary>
@@ -57,7 +65,7 @@ internal sealed record MemberStartCommand(string Name, string PeerUrl, string Cl
     [
         "etcd", "--name", Name, "--initial-advertise-peer-urls", PeerUrl, "--listen-peer-urls", ListenUrl(PeerUrl),
         "--advertise-client-urls", ClientUrl, "--listen-client-urls", ListenUrl(ClientUrl),
-        "--initial-cluster", addition.InitialCluster(Name), "--initial-cluster-state", "existing",
+        "--initial-cluster", addition.InitialCluster(Name), "--initial-cluster-state", "existing", .. LimitFlag,
     ];
 
     private static string[] Flag(string name, string value) => value.Length > 0 ? [name, value] : [];

@@ -20,7 +20,8 @@ internal static class ClusterConcernFinder
                 + "the voters, and whether large packets pass between them"));
         }
 
-        found.AddRange(cluster.Members.Where(member => !member.IsUp).Select(member => Absent(cluster, member)));
+        found.AddRange(cluster.Members.Where(member => !member.IsUp && !cluster.IsOutOfReach)
+            .Select(member => Absent(cluster, member)));
         found.AddRange(cluster.Members.Where(member => member.HasDiverged).Select(member =>
             new Concern(ConcernKind.Diverged, member.Id, $"{member.Label} serves no clients, because its keys differ from those "
                 + $"of a majority. Stop it, keep a copy of its data directory, and {VerbFor(member)} it",
@@ -58,7 +59,7 @@ internal static class ClusterConcernFinder
         }
 
         found.AddRange(cluster.Members
-            .Where(each => each is { IsLearner: true, IsUp: true, Name: not "", Report: { StaysLearner: false, IsSpare: false } })
+            .Where(each => each is { IsLearner: true, IsUp: true, Name: not "", IsReplica: false, Report.IsSpare: false })
             .Select(learner => new Concern(ConcernKind.LearnerWaits, learner.Id,
                 $"{learner.Label} is a learner, and does not vote. Unless that is intended, promote it",
                 $"etcdctl member promote {Argument(cluster, learner)} --wait=1m")));
@@ -70,7 +71,7 @@ internal static class ClusterConcernFinder
         if (cluster.Voters % 2 == 0)
         {
             string fault = $"{cluster.Voters} voters survive no more failures than {cluster.Voters - 1}";
-            found.Add(cluster.Members.Any(member => member is { IsLearner: true, Report.StaysLearner: false })
+            found.Add(cluster.Members.Any(member => member is { IsLearner: true, IsReplica: false })
                 ? new Concern(ConcernKind.EvenVoters, 0, $"{fault}. That changes when a learner is promoted")
                 : new Concern(ConcernKind.EvenVoters, 0, $"{fault}. Remove one, or add one", JoinCommand(cluster)));
         }
@@ -101,6 +102,14 @@ internal static class ClusterConcernFinder
     private static Concern WithoutLeader(ClusterVerdict cluster)
     {
         MemberObservation[] voters = [.. cluster.Members.Where(member => !member.IsLearner)];
+        if (cluster.IsOutOfReach)
+        {
+            IEnumerable<string> tried = voters.Select(voter => $"{voter.Label} at {string.Join(',', voter.PeerUrls)}"
+                + (DialOf(cluster, voter) is { } dial ? $" ({dial.DialError})" : ""));
+            return new Concern(ConcernKind.NoLeader, 0, $"No voter responds: {string.Join("; ", tried)}. They may be working, so "
+                + "check the network to them, and ask for the status on one of their hosts");
+        }
+
         if (cluster.VotersUp >= cluster.Quorum)
         {
             return new Concern(ConcernKind.NoLeader, 0, $"There is no leader, although {cluster.VotersUp} of {voters.Length} "
@@ -144,9 +153,7 @@ internal static class ClusterConcernFinder
         // A learner publishes its name and client URLs only when it has caught up, which can take minutes. Until then it looks as
         // if it had never started.
         bool mayBeJoining = member is { IsLearner: true, Condition: MemberCondition.Unstarted };
-        Contact? dial = cluster.Members.SelectMany(each => each.Report.Contacts)
-            .Where(each => each.MemberId == member.Id && each.DialError.Length > 0)
-            .MaxBy(each => each.IsTlsRefused);
+        Contact? dial = DialOf(cluster, member);
         string error = dial is null ? "" : $" ({dial.DialError})";
         if (dial is { IsTlsRefused: true } && member.Condition != MemberCondition.Unstarted)
         {
@@ -162,6 +169,8 @@ internal static class ClusterConcernFinder
             _ when mayBeJoining => $"has not finished joining. Unless it is running, start it with the peer URL {peers}",
             MemberCondition.Unstarted => $"has never started. Start it with the peer URL {peers}",
             MemberCondition.Isolated => $"runs without this leader. Check the network between {peers} and the other members",
+            MemberCondition.Behind when member.IsReplica =>
+                "runs, but does not keep up with the voters. If this persists, check its link, its disk and its log",
             MemberCondition.Behind => "runs, but does not keep up with the others. If this persists, check its disk and its log",
             MemberCondition.Silent when !member.LacksTls =>
                 $"does not respond at {string.Join(',', member.ClientUrls)}. If it is down, start it",
@@ -169,7 +178,7 @@ internal static class ClusterConcernFinder
         };
         bool isUnstarted = member.Condition == MemberCondition.Unstarted;
         var concern = new Concern(isUnstarted ? ConcernKind.NeverStarted : ConcernKind.MemberDown, member.Id,
-            $"{(member.IsLearner ? "Learner" : "Voter")} {member.Label} {fault}");
+            $"{RoleOf(member)} {member.Label} {fault}");
         string verb = VerbFor(member);
         bool hasSpare = cluster.Members.SelectMany(each => each.Findings)
             .Any(each => each.Kind == ConcernKind.ReplacementPending && each.MemberId == member.Id);
@@ -181,6 +190,18 @@ internal static class ClusterConcernFinder
                 Command = $"etcdctl member {verb} {Argument(cluster, member)}",
             };
     }
+
+    /// <summary>Returns the most telling failed call of another member to this one; null if none is reported.</summary>
+    private static Contact? DialOf(ClusterVerdict cluster, MemberObservation member) =>
+        cluster.Members.SelectMany(each => each.Report.Contacts)
+            .Where(each => each.MemberId == member.Id && each.DialError.Length > 0).MaxBy(each => each.IsTlsRefused);
+
+    private static string RoleOf(MemberObservation member) => member switch
+    {
+        { IsReplica: true } => "Replica",
+        { IsLearner: true } => "Learner",
+        _ => "Voter",
+    };
 
     private static string VerbFor(MemberObservation member) =>
         member.Condition == MemberCondition.Unstarted || member.IsLearner ? "remove" : "replace";
@@ -206,7 +227,8 @@ internal static class ClusterConcernFinder
         string urls = string.Join(',', cluster.Members.Where(member => member is { IsLearner: false, IsUp: true })
             .SelectMany(member => member.JoinUrls).Distinct().Where(IsPlain));
         string secret = cluster.Members.Any(member => member.Secret is not null) ? " --cluster-secret FILE" : "";
-        return $"etcd --name NAME --join {(urls.Length > 0 ? urls : "URL")}{secret}";
+        string limit = cluster.MaxLearners > 1 ? $" --max-learners {cluster.MaxLearners}" : "";
+        return $"etcd --name NAME --join {(urls.Length > 0 ? urls : "URL")}{secret}{limit}";
     }
 
     private static Concern OfAlarm(string alarm, bool isMemoryFull) => alarm switch

@@ -44,6 +44,7 @@ public sealed class ClusterVerdict
     public string Summary => FailureTolerance switch
     {
         < 0 when HasLeader => "makes no progress",
+        < 0 when IsOutOfReach => "is out of reach",
         < 0 => VotersUp < Quorum ? "has no quorum" : "has no leader",
         0 => "cannot lose a member",
         1 => "can lose 1 more member",
@@ -59,6 +60,17 @@ public sealed class ClusterVerdict
     internal bool IsStalled => HasLeader && Members.Any(member => !member.IsLearner
         && ((member.Report.IsCommitStalled && (member.IsLeader || VotersUp < Quorum))
             || (member.Report.IsApplyStalled && VotersUp == 0)));
+
+    /// <summary>
+    /// Whether the observer has heard from no voter and no voter's host, as at a replica that is cut off. It then cannot tell
+    /// whether they have a quorum.
+    /// </summary>
+    internal bool IsOutOfReach => !HasLeader && Members.Where(member => !member.IsLearner).All(voter =>
+        voter is { Condition: MemberCondition.Silent or MemberCondition.Down or MemberCondition.Unstarted, Waiting: null });
+
+    /// <summary>The --max-learners that a new member needs; 0 if no voter reports its own.</summary>
+    internal int MaxLearners => Members.Where(member => !member.IsLearner).Select(voter => voter.Report.MaxLearners)
+        .DefaultIfEmpty().Max();
 
     internal PlacementReport Placement => new(this);
 

@@ -6,7 +6,7 @@ public enum ConcernKind
     /// <summary>There is no leader, and fewer than a majority of the voters are up.</summary>
     NoQuorum,
 
-    /// <summary>There is no leader, although a majority of the voters is up.</summary>
+    /// <summary>There is no leader, although a majority of the voters is up; or no voter responds to the observer.</summary>
     NoLeader,
 
     /// <summary>A member that has run before is not up.</summary>

@@ -76,6 +76,11 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
 
     internal SecretReport? Secret { get => field ?? Report.Secret; init; }
 
+    /// <summary>
+    /// Whether the member is a learner with --join-as-learner: by its own report, or else as its peers remember it.
+    /// </summary>
+    internal bool IsReplica { get => IsLearner && field; init; }
+
     /// <summary>The member's zone: from its own report, or else the one that its peers remember for it.</summary>
     internal string Zone { get => Report.Zone.Length > 0 ? Report.Zone : field; init; } = "";
 
@@ -89,6 +94,7 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
         contact.IsIsolated = Condition == MemberCondition.Isolated;
         contact.Report = Report.Clone();
         contact.Report.Contacts.Clear();
+        contact.Report.StaysLearner |= IsReplica;
     }
 
     /// <summary>
@@ -101,6 +107,7 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
         // is reported as a stalled cluster instead.
         Condition = IsUp && (report.IsApplyStalled || (report.IsCommitStalled && !IsLeader)) ? MemberCondition.Behind : Condition,
         HasDiverged = report.HasDiverged,
+        IsReplica = report.StaysLearner,
         Quota = report.Quota != 0 ? report.Quota : Quota,
         Report = report,
         Findings = [.. report.Findings.Select(Concern.From)],

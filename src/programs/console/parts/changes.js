@@ -164,6 +164,9 @@ function askForNewcomer(title, effect, proposedName, actions) {
   const peer = h('input', { type: 'url', pattern, required, placeholder: 'http://192.168.10.117:2380' });
   const client = h('input', { type: 'url', pattern, required, placeholder: !required && 'the same host, one port lower' });
   const learner = h('input', { type: 'checkbox' });
+  const asLearner = session.hasRoutes
+    ? 'with --join, it is a read replica and never votes; with Go’s etcd, you can promote it'
+    : 'it does not vote until you promote it';
   const fault = h('p', { class: 'fault', role: 'alert' });
   const isReplacement = 'Replace' in actions;
   return ask(title, (close) => {
@@ -187,7 +190,7 @@ function askForNewcomer(title, effect, proposedName, actions) {
         h('label', {}, isReplacement ? 'Name of the new member' : 'Name', name),
         h('label', {}, `Peer URL${optional}`, peer),
         h('label', {}, `Client URL${optional}`, client),
-        !isReplacement && h('label', { class: 'check' }, learner, 'As a learner: it does not vote until you promote it'),
+        !isReplacement && h('label', { class: 'check' }, learner, `As a learner: ${asLearner}`),
         fault,
         h(
           'div',

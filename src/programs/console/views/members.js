@@ -98,7 +98,7 @@ export async function view(page, _, signal) {
       },
       {
         title: 'Actions',
-        state: ({ member }) => `${member.condition} ${member.name} ${roleOf(member)} ${member.isReplica}`,
+        state: ({ member }) => `${member.condition} ${member.name} ${roleOf(member)}`,
         cell: (row) => mayAdminister() && row.member.id !== '' && actions(row, all, refresh),
       },
     ],
@@ -197,7 +197,8 @@ function latencyTo(id, text) {
 }
 
 /** @param {Member} member */
-const roleOf = (member) => (member.isLeader ? 'leader' : member.isLearner ? 'learner' : 'voter');
+const roleOf = ({ isLeader, isReplica, isLearner }) =>
+  isLeader ? 'leader' : isReplica ? 'replica' : isLearner ? 'learner' : 'voter';
 
 /** @param {Row} row */
 function statusCell(row) {

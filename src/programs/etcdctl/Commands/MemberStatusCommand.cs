@@ -62,6 +62,7 @@ internal static class MemberStatusCommand
         };
     }
 
+    /// <summary>The role for programs. It is "learner" for a replica too, which a field of its own marks.</summary>
     private static string RoleOf(MemberObservation member) => member switch
     {
         { IsLeader: true } => "leader",
@@ -73,7 +74,8 @@ internal static class MemberStatusCommand
 
     private static string[] Cells(MemberObservation member) =>
     [
-        member.Name.Length > 0 ? member.Name : Unknown, member.Id.ToString("x"), RoleOf(member), StateOf(member),
+        member.Name.Length > 0 ? member.Name : Unknown, member.Id.ToString("x"),
+        member.IsReplica ? "replica" : RoleOf(member), StateOf(member),
         member.LastContact switch
         {
             null => Unknown,
@@ -133,6 +135,7 @@ internal static class MemberStatusCommand
             json.Id("ID", member.Id, isHex);
             json.Name("name").Text(member.Name);
             json.Name("role").Text(RoleOf(member));
+            json.Truth("isReplica", member.IsReplica);
             json.Name("state").Text(StateOf(member));
             foreach ((_, string name, string value) in NumbersOf(member))
             {
@@ -200,6 +203,11 @@ internal static class MemberStatusCommand
             printer.IdField("ID", member.Id);
             printer.QuotedField("Name", member.Name);
             printer.QuotedField("Role", RoleOf(member));
+            if (member.IsReplica)
+            {
+                printer.Field("IsReplica", "true");
+            }
+
             printer.QuotedField("State", StateOf(member));
             foreach ((string name, _, string value) in NumbersOf(member))
             {

@@ -32,7 +32,8 @@ internal sealed class QuorumCheck(EtcdClientOptions options)
             Exception?[] errors = await asking.ConfigureAwait(false);
             if (errors.Any(error => error is EtcdException { Kind: EtcdErrorKind.NoLeader }))
             {
-                return "The cluster has no leader. The log of the member names the voters that are missing, and how to recover.";
+                return "The cluster has no leader, as seen from here. The log of the member names the voters that are missing, "
+                    + "and what to do.";
             }
 
             IEnumerable<string> responding = options.Endpoints.Where((_, index) =>

@@ -28,12 +28,14 @@ internal sealed class MemberProgressOutput(Printer printer) : IProgress<MemberCh
     {
         string name = report.Name ?? "NAME";
         string peers = string.Join(',', report.Addition?.Member.PeerUrls ?? []);
+        var newcomer = new MemberStartCommand(name, peers) { MaxLearners = report.MaxLearners };
+        string limit = report.MaxLearners > 1 ? $"ETCD_MAX_LEARNERS=\"{report.MaxLearners}\"\n" : "";
         string join =
             "\nStart the new member with an empty data directory. Add the flags of the others, such as TLS and compaction:\n\n"
-            + $"{ShellCommandText.Format(new MemberStartCommand(name, peers).JoinCommand(report.JoinUrls))}\n";
+            + $"{ShellCommandText.Format(newcomer.JoinCommand(report.JoinUrls))}\n";
         return report.Addition is null ? join
             : $"{join}\nOr with these variables, which Go etcd also has:\n\n"
-                + $"{MemberOutput.Settings(report.Addition, name, peers, Quote)}\n";
+                + $"{MemberOutput.Settings(report.Addition, name, peers, Quote)}\n{limit}";
     }
 
     /// <summary>

@@ -90,6 +90,9 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
 
     public bool IsLearner => Cluster.Members.TryGetValue(id, out ClusterMember? own) && own.IsLearner;
 
+    /// <summary>Whether this member is a learner with --join-as-learner. The flag alone does not prevent a promotion.</summary>
+    public bool IsReplica => Options.StaysLearner && IsLearner;
+
     public ulong AppliedIndex => Queues.Waiters.Applied;
 
     /// <summary>Completes when the member has published its name and client URLs.</summary>

@@ -11,7 +11,7 @@ namespace Quorate.Replication.Context;
 internal sealed class PeerReports
 {
     /// <summary>
-    /// How far a voter may lag before it counts as behind. It is the time that etcdctl gives a member for a linearizable read.
+    /// How far a voter or a replica may lag before it counts as behind. etcdctl gives a member as long for a linearizable read.
     /// </summary>
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(5);
 
@@ -19,8 +19,8 @@ internal sealed class PeerReports
     private Progress? _latest;
 
     /// <summary>
-    /// The leader and its applied index as they were at least <see cref="s_patience"/> ago. Every voter should have reached that
-    /// index by now.
+    /// The leader and its applied index as they were at least <see cref="s_patience"/> ago. Every voter and replica should have
+    /// reached that index by now.
     /// </summary>
     private Progress? _due;
 
@@ -39,6 +39,19 @@ internal sealed class PeerReports
 
     /// <summary>Returns the zone that a peer last reported, even if it no longer responds; empty if it is unknown.</summary>
     public string LastZoneOf(ulong id) => _entries.GetValueOrDefault(id)?.Zone ?? "";
+
+    /// <summary>Whether a member is a learner that last reported --join-as-learner, even if it no longer responds.</summary>
+    public bool IsReplica(ClusterMember member) =>
+        member.IsLearner && _entries.GetValueOrDefault(member.Id)?.StaysLearner == true;
+
+    /// <summary>
+    /// Like <see cref="IsReplica"/>, but asks a connected learner that has no report. The poll covers a learner only some seconds
+    /// after its first copy has ended.
+    /// </summary>
+    public async Task<bool> IsReplicaAsync(MemberContext local, ClusterMember learner) => IsReplica(learner)
+        || (ReportOf(learner.Id) is null && local.IsConnected(learner.Id)
+            && await local.AskAsync(learner, local.Ending).ConfigureAwait(false)
+                is { IsOurs: true, Cluster.Report.StaysLearner: true });
 
     public RemoteCluster? ResponseOf(ulong id) => _entries.GetValueOrDefault(id)?.Response;
 
@@ -65,7 +78,15 @@ internal sealed class PeerReports
         bool isSteady = leader != 0 && _due?.Leader == leader;
         _entries = local.Cluster.Sorted.ToDictionary(member => member.Id,
             member => new Entry(told.GetValueOrDefault(member.Id), Judge(member.Id),
-                told.GetValueOrDefault(member.Id)?.Report?.Zone ?? LastZoneOf(member.Id)));
+                told.GetValueOrDefault(member.Id)?.Report?.Zone ?? LastZoneOf(member.Id), StaysLearner(member.Id)));
+
+        // Replicas may have no route to each other, so the leader passes on which learners are replicas.
+        bool StaysLearner(ulong id) => id == local.Id ? local.Options.StaysLearner
+            : (told.GetValueOrDefault(id)?.Report ?? ContactOfLeader(id)?.Report)?.StaysLearner
+                ?? _entries.GetValueOrDefault(id)?.StaysLearner ?? false;
+
+        Contact? ContactOfLeader(ulong id) =>
+            told.GetValueOrDefault(leader)?.Report?.Contacts.FirstOrDefault(contact => contact.MemberId == id);
 
         ulong? AppliedBy(ulong id) => id == local.Id ? local.AppliedIndex : told.GetValueOrDefault(id)?.AppliedIndex;
 
@@ -73,15 +94,14 @@ internal sealed class PeerReports
         {
             { KnowsLeader: false } when isSteady => MemberCondition.Isolated,
             { IsStarting: true } when isSteady => MemberCondition.Behind,
-            _ when isSteady && AppliedBy(id) < _due!.Applied && local.Cluster.Voters.Any(voter => voter.Id == id) =>
-                MemberCondition.Behind,
-            _ when !local.IsConnected(id) && told.GetValueOrDefault(leader)?.Report is { } ofLeader
-                && ofLeader.Contacts.Any(contact => contact.MemberId == id && contact.IsConnected) => MemberCondition.Connected,
+            _ when isSteady && AppliedBy(id) < _due!.Applied
+                && (StaysLearner(id) || local.Cluster.Voters.Any(voter => voter.Id == id)) => MemberCondition.Behind,
+            _ when !local.IsConnected(id) && ContactOfLeader(id) is { IsConnected: true } => MemberCondition.Connected,
             _ => null,
         };
     }
 
-    private sealed record Entry(RemoteCluster? Response, MemberCondition? Condition, string Zone);
+    private sealed record Entry(RemoteCluster? Response, MemberCondition? Condition, string Zone, bool StaysLearner);
 
     private sealed record Progress(long Timestamp, ulong Leader, ulong Applied);
 }

@@ -109,9 +109,16 @@ internal sealed class JoinHostMonitor(JoinSettings settings, Member member, IJoi
         EndpointResult<WaitingMember>[] others = await Task.WhenAll(failures.Select(failure => EndpointResult<WaitingMember>
             .OfAsync(failure.Endpoint, endpoint => network.DescribeAsync(endpoint, member.Ending)))).ConfigureAwait(false);
         member.Findings.Report("waiting", others.Select(each => each.Answer).Where(each => each?.Problem is not null)
-            .Select(each => new Concern(ConcernKind.JoinWaits, 0, $"{each!.Name} is waiting to join: {each.Problem}")),
-            IsCurrent);
+            .Select(each => new Concern(ConcernKind.JoinWaits, 0, DescribeWait(each!))), IsCurrent);
     }
+
+    /// <summary>
+    /// A host without an obstacle has found no cluster, and its own advice is to initialize one. This member knows better.
+    /// </summary>
+    private string DescribeWait(WaitingMember host) => host.Obstacle is not null
+        ? $"{host.Name} is waiting to join: {host.Problem}"
+        : $"{host.Name} is waiting to join, but finds no cluster at its --join={string.Join(',', host.JoinUrls)}. Do not "
+            + $"initialize another one. Check its log and its network, or add a client URL of {_options.Name} to that flag";
 
     private Concern[] FindReplacedDirectory()
     {

@@ -350,8 +350,8 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
             throw new JoinWaitException(
                 $"waiting to join, because the learners use up this member's --max-learners={options.MaxLearners}",
                 string.Join("; ", learners.Select(learner => $"{learner.Label} is a learner")),
-                "if this persists, give all members a --max-learners above the number of replicas. Promote or remove any other "
-                + $"learner, as with `etcdctl member remove {learners[0].HexId}`");
+                "if this persists, give this member the --max-learners of the others, which must be above the number of "
+                + "replicas. `etcdctl member status` names any learner that is to be promoted or removed");
         }
     }
 

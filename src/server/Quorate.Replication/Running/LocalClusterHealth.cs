@@ -30,6 +30,7 @@ internal static class LocalClusterHealth
                 local.PeerReports.ConditionOf(member.Id) ?? ConditionOf(local, member))
             {
                 IsLeader = member.Id == leader,
+                IsReplica = local.PeerReports.IsReplica(member),
                 Zone = local.PeerReports.LastZoneOf(member.Id),
                 LastContact = member.Id == local.Id ? TimeSpan.Zero : local.Transport.SinceLastContact(member.Id),
             }.With(member.Id == local.Id ? Report(local, stores, stalls) : local.PeerReports.ReportOf(member.Id));
@@ -62,6 +63,7 @@ internal static class LocalClusterHealth
         CanBeSpare = local.Options is { CanBeSpare: true, IsEmbedded: false },
         KnowsHandovers = true,
         WantedVoters = local.Options.WantedVoters,
+        MaxLearners = local.Options.MaxLearners,
         Released = { local.Cluster.Released },
         DatabaseBytes = stores.Backend.QuotaSize,
         PauseMs = (long)ReplacementPause.Remaining(stores.Auth.SettingRoles, local.Options.Time.GetUtcNow()).TotalMilliseconds,
@@ -88,6 +90,7 @@ internal static class LocalClusterHealth
             {
                 MemberId = peer.Id,
                 IsConnected = local.IsConnected(peer.Id),
+                Report = local.PeerReports.IsReplica(peer) ? new ContactListResponse { StaysLearner = true } : null,
                 SilenceMs = (long?)local.Transport.SinceLastContact(peer.Id)?.TotalMilliseconds ?? -1,
                 QuorumSilenceMs = (long)local.Silence.Of(peer.Id).TotalMilliseconds,
                 Zone = local.IsConnected(peer.Id) ? "" : local.PeerReports.LastZoneOf(peer.Id),

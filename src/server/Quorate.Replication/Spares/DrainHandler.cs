@@ -109,7 +109,7 @@ internal sealed class DrainHandler(MemberContext local, SeatChangeProposer chang
         {
             case { IsLearner: false } voter:
                 return await _surplus.TryAsync(view, voter).ConfigureAwait(false) ?? DescribeProgress(view, voter);
-            case { } learner when local.PeerReports.ReportOf(learner.Id) is not { StaysLearner: true }:
+            case { } learner when !await local.PeerReports.IsReplicaAsync(local, learner).ConfigureAwait(false):
                 await changes.RemoveAsync(view, learner, "it was drained", () => true).ConfigureAwait(false);
                 return (Outcome.Moving, "its learner is removed");
         }

@@ -205,8 +205,13 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer 
             return "a dead learner was in the way";
         }
 
-        if (Array.Find(learners, learner => !IsDead(learner) && MayBeJoining(learner)) is { } joining)
+        foreach (ClusterMember joining in learners.Where(learner => !IsDead(learner) && MayBeJoining(learner)))
         {
+            if (await local.PeerReports.IsReplicaAsync(local, joining).ConfigureAwait(false))
+            {
+                continue;
+            }
+
             // A spare with a Doubt may fail to copy the database, for example because its own last attempt stalled. It displaces
             // no learner, or two such spares could displace each other without end.
             ClusterMember? cutOff = joining.HasPublished ? finder.FindCutOff(joining) : null;
@@ -236,9 +241,9 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer 
             ? SpareList.Lifetime : SeatFinder.PatienceOf(spare);
 
     /// <summary>
-    /// Whether a learner may be on its way to a vote, and is not meant to stay a learner. That holds for a connected learner that
-    /// has not published itself yet, or reports that it is a spare. Without a report, it counts as a spare if it runs Quorate,
-    /// which <c>HonoursProposalTerms</c> shows. For a disconnected learner, it holds until it has been silent for
+    /// Whether a learner may be on its way to a vote, unless it turns out to be a replica. That holds for a connected learner
+    /// that has not published itself yet, or reports that it is a spare. Without a report, it counts as a spare if it runs
+    /// Quorate, which <c>HonoursProposalTerms</c> shows. For a disconnected learner, it holds until it has been silent for
     /// <see cref="SpareList.Lifetime"/>.
     /// </summary>
     private bool MayBeJoining(ClusterMember learner) => !local.IsConnected(learner.Id)

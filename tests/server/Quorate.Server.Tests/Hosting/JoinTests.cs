@@ -50,6 +50,7 @@ public sealed class JoinTests : IDisposable
     [Theory]
     [InlineData("--join is empty", "--join=")]
     [InlineData("needs --join", "--join-as-learner")]
+    [InlineData("exclude each other", "--join=http://a:1", "--join-as-learner", "--replace-dead-after=10m")]
     [InlineData("choose one", "--join=http://a:1", "--initial-cluster=a=http://a:2")]
     [InlineData("choose one", "--join=http://a:1", "--discovery-srv=example.com")]
     [InlineData("--join-key", "--join=http://a:1", "--join-cert=c")]

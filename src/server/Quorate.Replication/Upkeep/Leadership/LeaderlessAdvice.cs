@@ -74,6 +74,13 @@ internal sealed class LeaderlessAdvice(MemberContext local)
         }
 
         string faults = string.Join("; ", missing.Select(each => DescribeMissing(each.Member, each.Cluster)));
+        if (local.IsLearner && missing.Length == voters.Length)
+        {
+            _log.Warn("this learner knows no leader, because it reaches no voter", _log.Local, _log.Cluster, ("error", faults),
+                ("remedy", "the voters may be working, so check the network to them, and read their logs"));
+            return;
+        }
+
         _log.Warn("the cluster has no leader, because this member reaches no majority of the voters", _log.Local, _log.Cluster,
             ("error", faults), ("remedy", Remedy(others)));
     }

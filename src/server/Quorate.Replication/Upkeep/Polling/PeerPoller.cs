@@ -129,7 +129,9 @@ internal sealed class PeerPoller(MemberContext local, LostDataCheck lostData, Ac
 
     private void ReportSilent(PeerAnswer[] answers)
     {
-        ClusterMember[] failed = [.. answers.Where(each => !each.IsOurs).Select(each => each.Member)];
+        // A replica needs a link only to the members that can lead.
+        ClusterMember[] failed = [.. answers.Where(each => !each.IsOurs && !(local.IsReplica && each.Member.IsLearner))
+            .Select(each => each.Member)];
         Dictionary<ulong, Silence> silent = _silent = failed.ToDictionary(peer => peer.Id, peer =>
             _silent.TryGetValue(peer.Id, out Silence? before) && before.IsConnected == local.IsConnected(peer.Id)
                 ? before with { Failures = before.Failures + 1 }

@@ -49,7 +49,10 @@ internal sealed class SlowLinkCheck(MemberContext local)
     private long[] SlowTripsAfter(PeerAnswer answer)
     {
         long trip = (long)answer.RoundTrip.TotalMilliseconds;
-        if (!answer.IsOurs || trip <= _limitMs)
+
+        // A replica may be far away on purpose, and no write or election waits for it. If it falls behind, that is reported.
+        bool hasReplica = local.IsReplica || answer is { Member.IsLearner: true, Cluster.Report.StaysLearner: true };
+        if (!answer.IsOurs || trip <= _limitMs || hasReplica)
         {
             return [];
         }

@@ -110,6 +110,8 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
         (long voters, TimeSpan patience) = (options.Join.Voters.Value, options.Join.ReplaceDeadAfter.Value);
         Require(voters == 0 || options.Join.IsUsed, "--voters needs --join");
         Require(voters == 0 || !options.Join.AsLearner.Value, "--join-as-learner and --voters exclude each other");
+        Require(patience == TimeSpan.Zero || !options.Join.AsLearner.Value,
+            "--join-as-learner and --replace-dead-after exclude each other");
         Require(patience == TimeSpan.Zero || voters >= 3,
             "--replace-dead-after needs --voters=3 or more, because a smaller cluster has no quorum beside a dead voter");
         Require(patience == TimeSpan.Zero || (patience >= TimeSpan.FromSeconds(5) && patience <= TimeSpan.FromDays(365)),
