@@ -30,7 +30,7 @@ internal static class DivergenceReports
             () => $"{member.Name} compares no hashes: {member.Program!.Output}");
         Assert.DoesNotContain(member.Program!.Output.Split('\n'), line =>
             line.Contains("the difference began", StringComparison.Ordinal)
-            || line.Contains("failed to compare keys", StringComparison.Ordinal));
+            || line.Contains("\"task\":\"divergence-check\"", StringComparison.Ordinal));
         Assert.Equal(0, await ReadAsync(member, Mismatches));
         return count;
     }
