@@ -102,7 +102,6 @@ internal static class PemFile
     /// <exception cref="PemException">A list is damaged or cut short, so its certificates would not be refused.</exception>
     public static List<byte[]> RevocationLists(string path, byte[] content)
     {
-        CheckComplete(path, content);
         string text = DecodeBundle(content);
         List<byte[]> lists = [];
         for (ReadOnlySpan<char> rest = text; PemEncoding.TryFind(rest, out PemFields found); rest = rest[found.Location.End..])
@@ -113,8 +112,10 @@ internal static class PemFile
             }
         }
 
-        // No text has these control characters, but a list in DER does.
-        return text.AsSpan().Count($"{ListEnding}---") > 2 * lists.Count || text.AsSpan().ContainsAnyInRange('\x01', '\x08')
+        // Each whole list has two boundaries. No text has these control characters, but a list in DER does.
+        int boundaries = text.Split('\n').Count(line => line.Contains(ListEnding, StringComparison.Ordinal)
+            && (line.Contains("-BEGIN ", StringComparison.Ordinal) || line.Contains("-END ", StringComparison.Ordinal)));
+        return boundaries > 2 * lists.Count || text.AsSpan().ContainsAnyInRange('\x01', '\x08')
             ? throw new PemException($"{path} has a part that is damaged, or is no revocation list") : lists;
     }
 

@@ -58,7 +58,8 @@ internal sealed class ConnectionCheck(CredentialFlags names, WebProxies? proxies
             target.ToUri(tls is not null), target.Place, target.ServerName);
         if (await host.TryDescribeAsync(s_limit, cancellation).ConfigureAwait(false) is { } waiting)
         {
-            return InvisibleCharEscaper.OneLine($"{waiting.Name} still waits with --join: {waiting.Reason}");
+            string state = waiting.JoinUrls is [""] ? "serves no clients" : "still waits with --join";
+            return InvisibleCharEscaper.OneLine($"{waiting.Name} {state}: {waiting.Reason}");
         }
 
         // A waiting member ends a handshake for HTTP/2 before it shows its certificate. One for HTTP/1.1 reveals a refusal.

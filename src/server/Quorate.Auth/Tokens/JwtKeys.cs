@@ -83,7 +83,8 @@ internal sealed record JwtKeys(Func<byte[], byte[]>? Sign, Func<byte[], byte[], 
     /// <summary>Refuses a secret that everybody knows, because it would let everybody sign a token for root.</summary>
     private static byte[] CheckSecret(ReadOnlySpan<byte> secret)
     {
-        if (secret.Trim("\0\t\n\r "u8).IsEmpty)
+        // An empty line from Windows also has a byte order mark.
+        if (!secret.ContainsAnyExcept([.. "\0\t\n\r \uFEFF"u8, (byte)0xfe, (byte)0xff]))
         {
             throw new AuthException("auth: missing key data");
         }

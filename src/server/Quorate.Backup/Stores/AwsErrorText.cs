@@ -10,7 +10,7 @@ internal static partial class AwsErrorText
     private static partial Regex QuotedLine { get; }
 
     /// <summary>The login in a URL, such as that of a web proxy which has refused a connection.</summary>
-    [GeneratedRegex("(?<=://)[^/]*@")]
+    [GeneratedRegex(@"(?<=://)(\S*|[^/]*)@")]
     private static partial Regex Login { get; }
 
     public static string WithoutSecrets(string message) =>

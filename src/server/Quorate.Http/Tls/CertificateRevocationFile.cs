@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Formats.Asn1;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Transport.Tls;
@@ -15,6 +16,12 @@ internal static class CertificateRevocationFile
 
     private const string Malformed = "x509: malformed crl";
     private const byte SequenceTag = 0x30;
+
+    /// <summary>
+    /// The last valid content of each configured file, with its serial numbers. Each handshake reads the file, but a long list
+    /// is parsed only when it has changed.
+    /// </summary>
+    private static readonly ConcurrentDictionary<string, (byte[] Content, HashSet<string> Serials)> s_parsed = [];
 
     /// <summary>
     /// Returns the reason why one of the certificates is refused; null if none is revoked. If any list is unreadable, or the file
@@ -45,8 +52,19 @@ internal static class CertificateRevocationFile
 
     private static HashSet<string> ReadSerials(string path)
     {
+        byte[] content = PemFile.Read(path);
+        if (!s_parsed.TryGetValue(path, out (byte[] Content, HashSet<string> Serials) known)
+            || !content.AsSpan().SequenceEqual(known.Content))
+        {
+            s_parsed[path] = known = (content, ParseSerials(path, content));
+        }
+
+        return known.Serials;
+    }
+
+    private static HashSet<string> ParseSerials(string path, ReadOnlyMemory<byte> rest)
+    {
         List<ReadOnlyMemory<byte>> lists = [];
-        ReadOnlyMemory<byte> rest = PemFile.Read(path);
         while (rest.Span is [SequenceTag, ..]
             && AsnDecoder.TryReadEncodedValue(rest.Span, AsnEncodingRules.DER, out _, out int start, out _, out int length)
             && rest.Span[start..] is [SequenceTag, ..])

@@ -80,6 +80,12 @@ internal sealed class OtherClusterWait(MemberOptions options, IPeerTransport tra
             return false;
         }
 
+        // A member without a name was added and has not started yet. It lacks only a flag, whether there are keys or not.
+        if (other.Members.Any(member => member.Name.Length == 0 && member.IsAtAnyOf(options.PeerUrls)))
+        {
+            return true;
+        }
+
         ulong id = other.Members.FirstOrDefault(member => member.IsAtAnyOf([url]))?.Id ?? 0;
         return (before is { IsSilent: false } && other.IsOf(before.Cluster.ClusterId, before.Cluster.Lineage))
             || await transport.GetRevisionAsync(new ClusterMember(id, [url], "", [], IsLearner: false), other.ClusterId,

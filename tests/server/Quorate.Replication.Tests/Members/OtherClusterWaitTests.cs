@@ -31,10 +31,16 @@ public sealed class OtherClusterWaitTests
         Assert.DoesNotContain(starts, start => start.IsCompleted);
     }
 
-    [Fact]
-    public void A_member_that_was_added_is_told_only_the_flag_that_it_lacks()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_member_that_was_added_is_told_only_the_flag_that_it_lacks(bool hasKeys)
     {
-        _cluster.Put(_cluster[0], "key", "value");
+        if (hasKeys)
+        {
+            _cluster.Put(_cluster[0], "key", "value");
+        }
+
         VirtualMember added = _cluster.AddMachine("b");
         _cluster.Wait(_cluster[0].Running.AddMemberAsync([added.PeerUrl], isLearner: true, CancellationToken.None));
 

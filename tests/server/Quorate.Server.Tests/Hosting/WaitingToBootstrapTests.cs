@@ -1,5 +1,6 @@
 using System.Net;
 using Quorate.Client;
+using Quorate.Protocol;
 using Quorate.Server.Hosting;
 using Quorate.Server.Tests.Security;
 
@@ -8,6 +9,8 @@ namespace Quorate.Server.Tests.Hosting;
 /// <summary>An empty member has the state "new", and its --initial-cluster names a host with the keys of a cluster.</summary>
 public sealed class WaitingToBootstrapTests : IDisposable
 {
+    private const string Obstacle = "waits to bootstrap its cluster, and its log says why";
+
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-waiting").FullName;
 
     public void Dispose() => Directory.Delete(_directory, recursive: true);
@@ -33,9 +36,13 @@ public sealed class WaitingToBootstrapTests : IDisposable
             {
                 Assert.Equal("ok\n", await http.GetStringAsync($"{url}/livez", cancellation));
                 using HttpResponseMessage ready = await http.GetAsync($"{url}/readyz", cancellation);
-                Assert.Equal((HttpStatusCode.ServiceUnavailable, "this member waits to bootstrap its cluster\n"),
+                Assert.Equal((HttpStatusCode.ServiceUnavailable, $"this member {Obstacle}\n"),
                     (ready.StatusCode, await ready.Content.ReadAsStringAsync(cancellation)));
             }
+
+            // etcdctl quotes this when its calls fail.
+            string described = await http.GetStringAsync(ClientUrl(added) + WaitingMember.Path, cancellation);
+            Assert.Equal($"it {Obstacle}", WaitingMember.FromJson(described)?.Reason);
         }
 
         Directory.Delete(Path.Combine(_directory, "old"), recursive: true);

@@ -65,6 +65,8 @@ public sealed class AccessFileTests : IDisposable
     [InlineData("PEM lists", "a certificate", Unreadable, Unreadable)]
     [InlineData("PEM lists", "after a certificate", "nobody", "nobody")]
     [InlineData("PEM lists", "first part damaged", Unreadable, Unreadable)]
+    [InlineData("PEM lists", "between lines of dashes", "nobody", "nobody")]
+    [InlineData("PEM lists", "before a cut certificate", "nobody", "nobody")]
     [InlineData("PEM lists", "with comments", "nobody", "nobody")]
     [InlineData("PEM lists", "first part commented out", "a", "a")]
     [InlineData("PEM lists", "first line commented out", Unreadable, Unreadable)]
@@ -87,6 +89,7 @@ public sealed class AccessFileTests : IDisposable
     [InlineData("HS256 secret", "intact", "a", null)]
     [InlineData("HS256 secret", "empty", NoStart, null)]
     [InlineData("HS256 secret", "a line break", NoStart, null)]
+    [InlineData("HS256 secret", "an empty line from Windows", NoStart, null)]
     [InlineData("HS256 secret", "a certificate", NoStart, null)]
     [InlineData("HS256 secret", "a directory", NoStart, null)]
     [InlineData("HS256 secret", "cut short", "nobody", null)]
@@ -183,6 +186,9 @@ public sealed class AccessFileTests : IDisposable
         "intact" => intact,
         "empty" => "",
         "a line break" => "\n",
+        "an empty line from Windows" => "\u00ff\u00fe\r\0\n\0",
+        "between lines of dashes" => $"---Root CRL---\n{intact}---\n",
+        "before a cut certificate" => intact + ToPem(_first)[..100],
         "a directory" => null,
         "cut short" => intact[..^60],
         "twice" => intact + intact,

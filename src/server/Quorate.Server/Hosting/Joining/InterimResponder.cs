@@ -24,16 +24,19 @@ internal sealed record InterimResponder(string Name, TlsFiles Tls)
     /// <summary>Serves /metrics once the member runs; null before that.</summary>
     public RequestDelegate? Metrics { get; init; }
 
-    private WaitingMember Removed =>
-        new(Name, "", [], StaysLearner: false, "was removed from its cluster") { MayHaveData = true };
+    /// <summary>What a member without a <see cref="Joiner"/> says of itself. No cluster may be founded with it.</summary>
+    private WaitingMember Unjoined => new(Name, "", [], StaysLearner: false,
+        Bootstraps ? "waits to bootstrap its cluster, and its log says why" : "was removed from its cluster")
+    {
+        MayHaveData = true,
+    };
 
-    private string Reason => Joiner is null && !Bootstraps ? $"this member {Removed.Obstacle}"
-        : $"this member waits to {(Bootstraps ? "bootstrap" : "join")} its cluster";
+    private string Reason => Joiner is null ? $"this member {Unjoined.Obstacle}" : "this member waits to join its cluster";
 
     /// <summary>Responds at a client port.</summary>
     public async Task AnswerAsync(HttpContext context)
     {
-        if (context.Request.Path != WaitingMember.Path || Bootstraps)
+        if (context.Request.Path != WaitingMember.Path)
         {
             await AnswerProbeAsync(context).ConfigureAwait(false);
             return;
@@ -89,7 +92,7 @@ internal sealed record InterimResponder(string Name, TlsFiles Tls)
 
         if (request.Method == HttpMethods.Get)
         {
-            return (StatusCodes.Status200OK, (Joiner?.Describe() ?? Removed).ToJson());
+            return (StatusCodes.Status200OK, (Joiner?.Describe() ?? Unjoined).ToJson());
         }
 
         if (Joiner is null)
