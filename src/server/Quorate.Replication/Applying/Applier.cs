@@ -233,7 +233,6 @@ internal sealed class Applier : Worker
         _compaction.StepIfDue();
         _storedIndex.StoreIfDue();
         _batches.FreezeIfDue();
-        _batches.TryCapture();
     }
 
     /// <summary>The state at the last applied entry. Other threads may call it only before the start.</summary>
@@ -257,13 +256,15 @@ internal sealed class Applier : Worker
         Inbox.Post(new LoopEvent(LoopEventKind.Applied, metadata.Index));
     }
 
-    /// <summary>Returns false if some of the entries have to wait for a compaction. A later call skips the others.</summary>
+    /// <summary>
+    /// Returns false if some of the entries have to wait for a compaction or a commit. A later call skips the others.
+    /// </summary>
     private bool Apply(IReadOnlyList<Entry> entries)
     {
         bool mattersToCore = false;
         long cost = 0, bytes = 0, start = _time.GetTimestamp();
         int index = 0;
-        for (; index < entries.Count && !_compaction.HoldsEntries; index++)
+        for (bool mustFreeze = false; index < entries.Count && !mustFreeze && !_compaction.HoldsEntries; index++)
         {
             Entry entry = entries[index];
             if (entry.Index <= _applied)
@@ -284,10 +285,7 @@ internal sealed class Applier : Worker
 
             // Check after every entry, because even small entries can fill the batch of uncommitted changes: a put with
             // ignore_value writes a large stored value again.
-            if (_batches.IsFull)
-            {
-                _batches.FreezeIfDue();
-            }
+            mustFreeze = _batches.MustFreeze;
         }
 
         long end = _time.GetTimestamp();

@@ -54,7 +54,8 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
     /// <summary>The number of changes in the current batch, and when it last grew.</summary>
     private (int Count, long Since) _changes;
 
-    public bool IsFull => HasBatches(1) || Exceeds(1.0 / 4);
+    /// <summary>Whether the applier must call <see cref="FreezeIfDue"/> before it applies another entry.</summary>
+    public bool MustFreeze => IsFull && (committer.IsIdle || IsOverfull);
 
     /// <summary>Whether the current batch is full, or somebody waits for its commit.</summary>
     public bool MustCommit => _captures.Count > 0 || IsFull;
@@ -76,10 +77,13 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
 
     /// <summary>
     /// How many batches' worth of uncommitted changes make the applier wait for the disk. The number is lower on a nearly full
-    /// disk, because the reserved space must be able to hold them. It is also lower while a compaction cannot keep up, so that
-    /// less is written between two runs of its scan.
+    /// disk, because the reserved space must be able to hold them.
     /// </summary>
-    private int ManyBatches => local.Disk.IsLow || committer.IsCompactionBehind ? 4 : 10;
+    private int ManyBatches => local.Disk.IsLow ? 4 : 10;
+
+    private bool IsFull => HasBatches(1) || Exceeds(1.0 / 4);
+
+    private bool IsOverfull => HasBatches(ManyBatches) || Exceeds(1.0 / 2);
 
     /// <summary>
     /// Queues an action that receives the applied state once the database is committed at that state. Only the applier's thread
@@ -87,6 +91,10 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
     /// </summary>
     public void Capture(Action<CapturedState> use) => _captures.Add(use);
 
+    /// <summary>
+    /// Gives the batch to an idle committer if it is due, or if actions wait for it. Every commit takes those actions along,
+    /// because under steady writes the next batch is always due.
+    /// </summary>
     public void FreezeIfDue()
     {
         if (backend.PendingOperations != _changes.Count)
@@ -94,8 +102,8 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
             _changes = (backend.PendingOperations, _time.GetTimestamp());
         }
 
-        bool isDue = IsFull || (backend.PendingOperations > 0 && TimeLeft() <= TimeSpan.Zero);
-        if (isDue && !TryFreeze([]) && (HasBatches(ManyBatches) || Exceeds(1.0 / 2)))
+        bool isDue = MustCommit || (backend.PendingOperations > 0 && TimeLeft() <= TimeSpan.Zero);
+        if (isDue && !(_captures.Count > 0 ? TryCapture() : TryFreeze([])) && IsOverfull)
         {
             // The previous batch is still not committed, and the current one has grown large. Block until that commit is done, so
             // that the memory of uncommitted changes stays bounded.
@@ -115,17 +123,17 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
     /// </summary>
     public long PublishBatchRoom() => _state.BatchRoom = HasBatches(ManyBatches - SpareBatches) || Exceeds(2.0 / 5)
         ? 0
-        : ((ManyBatches - SpareBatches) * (long)BatchBytes) - backend.PendingBytes;
+        : Math.Max(Math.Min((ManyBatches - SpareBatches) * (long)BatchBytes, committer.WriteAllowance) - backend.PendingBytes, 0);
 
     /// <summary>
-    /// Begins a commit for the actions queued by <see cref="Capture"/>, if there are any and no other commit is running.
+    /// Begins a commit for the actions queued by <see cref="Capture"/>. Returns false if another commit is running.
     /// </summary>
-    public void TryCapture()
+    private bool TryCapture()
     {
-        if (_captures.Count == 0 || !committer.IsIdle)
+        if (!committer.IsIdle)
         {
             // If a commit is running, the committer wakes the applier when it is done, and the applier calls this again.
-            return;
+            return false;
         }
 
         if (backend.PendingOperations == 0)
@@ -138,10 +146,13 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
         CapturedState captured = describe();
         Require(!_options.ChecksAllInvariants || backend.ConsistentIndex >= captured.Index,
             $"a snapshot at index {captured.Index} would have a database at index {backend.ConsistentIndex}");
-        if (TryFreeze([.. uses.Select(use => (Action)(() => use(captured)))]))
+        if (!TryFreeze([.. uses.Select(use => (Action)(() => use(captured)))]))
         {
-            _captures.Clear();
+            return false;
         }
+
+        _captures.Clear();
+        return true;
     }
 
     private TimeSpan TimeLeft()

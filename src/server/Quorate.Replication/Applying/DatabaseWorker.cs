@@ -48,7 +48,7 @@ internal sealed class DatabaseWorker : Worker
     /// <summary>Held during a run of the scan. An applier that has to wait for a commit then waits for the scan too.</summary>
     private readonly Lock _scanning = new();
     private Action[]? _request;
-    private long _requestedBytes;
+    private (long Count, long Bytes) _requestedRows;
     private TaskCompletionSource? _defragmentation;
     private long _lastShrink;
     private long _lastPurge;
@@ -85,8 +85,8 @@ internal sealed class DatabaseWorker : Worker
 
     public bool IsDefragmenting => Volatile.Read(ref _defragmentation) is not null;
 
-    /// <inheritdoc cref="CompactionScanner.IsBehind"/>
-    public bool IsCompactionBehind => _scanner.IsBehind;
+    /// <inheritdoc cref="CompactionScanner.Allowance"/>
+    public long WriteAllowance => _scanner.Allowance;
 
     /// <summary>
     /// Has the committer's thread commit the batch that the applier has just frozen, and then run the actions before the next
@@ -94,7 +94,7 @@ internal sealed class DatabaseWorker : Worker
     /// </summary>
     public void Begin(Action[] afterwards)
     {
-        _requestedBytes = _backend.Frozen?.RowBytes ?? 0;
+        _requestedRows = _backend.Frozen is { } batch ? (batch.NewRows, batch.RowBytes) : default;
         Volatile.Write(ref _request, afterwards);
         Wake();
     }
@@ -289,7 +289,7 @@ internal sealed class DatabaseWorker : Worker
                 action();
             }
 
-            _scanner.NoteCommit(_requestedBytes);
+            _scanner.NoteCommit(_requestedRows.Count, _requestedRows.Bytes);
             Volatile.Write(ref _request, null);
             Applier?.Wake();
             UpdateDiskSpace(isCommitted: true);

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Replication.Applying;
 using Quorate.Server.Replication;
+using Quorate.Storage.Bolt;
 
 namespace Quorate.Replication.Tests.Members;
 
@@ -56,33 +57,66 @@ public sealed class CompactionPaceTests
         Assert.Equal(20, Member.Keyspace.CompactedRows);
     }
 
-    [Fact]
-    public void A_slow_scan_delays_a_commit_only_for_a_second_and_says_that_it_is_behind_until_it_has_paid()
+    /// <summary>The database has 24 MB, and each step of the scan reads 53 rows in 100 ms.</summary>
+    [Theory]
+    [InlineData(40_000_000, 10, 2_790_000)]
+    [InlineData(60_000_000, 1, long.MaxValue)]
+    public void A_slow_scan_holds_writes_back_only_once_half_of_the_quota_is_used(long quota, int steps, long allowance)
     {
         Start(options => options);
         Fill();
         Fill();
         Compact(Member.Keyspace.Revision);
         var time = new FakeTimeProvider();
-        var scanner = new CompactionScanner(Member.Keyspace, Member.Backend, Member.Options with { Time = time });
+        var step = TimeSpan.FromMilliseconds(100);
+        var scanner = new CompactionScanner(Member.Keyspace, Member.Backend,
+            Member.Options with { Time = time, QuotaBackendBytes = quota });
 
-        scanner.NoteCommit(rowBytes: 4 << 20);
+        scanner.NoteCommit(rows: 200, bytes: 200 * ValueSize);
 
-        Assert.Equal((11, true), (Run(), scanner.IsBehind));
-        Assert.Equal((TimeSpan.Zero, 5, false), (scanner.DueIn, Run(), scanner.IsBehind));
+        Assert.Equal((steps, TimeSpan.Zero), (Run(), scanner.DueIn));
+        Assert.InRange(scanner.Allowance, allowance - 10_000, allowance);
+        long held = scanner.Allowance;
+        while (scanner.DueIn <= TimeSpan.Zero)
+        {
+            scanner.Run(stepped: () => Assert.Equal(held, scanner.Allowance));
+        }
+
+        Assert.Equal(long.MaxValue, scanner.Allowance);
 
         // Steps that were made between commits count as payment.
         Assert.Equal(1, Run());
-        scanner.NoteCommit(rowBytes: 100_000);
+        scanner.NoteCommit(rows: 5, bytes: 5 * ValueSize);
         Assert.True(scanner.DueIn > TimeSpan.Zero);
 
         int Run()
         {
-            var step = TimeSpan.FromMilliseconds(100);
             long began = time.GetTimestamp();
             scanner.Run(stepped: () => time.Advance(step));
             return (int)(time.GetElapsedTime(began) / step);
         }
+    }
+
+    /// <summary>The larger writes fill a batch, and the others make it due by its age.</summary>
+    [Theory]
+    [InlineData(50)]
+    [InlineData(250)]
+    public void A_snapshot_is_taken_although_the_next_batch_is_always_due(int putsPerCommit)
+    {
+        Start(options => options);
+        PutDuringCommit(0, putsPerCommit);
+        _cluster[0].MayRun = loop => loop != "committer";
+        Task puts = Task.WhenAll(Enumerable.Range(0, putsPerCommit).Select(key => _cluster.Propose(_cluster[0], "k", s_value)));
+        _cluster.RunFor(TimeSpan.FromMilliseconds(100));
+
+        Task<BoltReadTransaction> snapshot = Member.SnapshotAsync(CancellationToken.None);
+        for (int commit = 0; commit < 3; commit++)
+        {
+            PutDuringCommit(0, putsPerCommit);
+        }
+
+        Assert.True(puts.IsCompletedSuccessfully && snapshot.IsCompletedSuccessfully);
+        _cluster.Wait(snapshot).Dispose();
     }
 
     [Fact]
