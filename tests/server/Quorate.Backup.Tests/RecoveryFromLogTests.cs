@@ -73,7 +73,7 @@ public sealed class RecoveryFromLogTests : IDisposable
     /// <summary>Empty members would not find it on the host of a learner, which no --join lists.</summary>
     [Theory]
     [InlineData(0, "voter", "start this one with that directory")]
-    [InlineData(1, "learner", "unless their --join lists http://r:2379.\nSo move that directory to the host of a voter")]
+    [InlineData(1, "learner", "unless their --join lists http://r:2379.\nSo with --join, move that directory to the host")]
     public async Task Recover_leads_to_a_cluster_on_the_host_of_a_voter(uint learnerLead, string chosen, string advice)
     {
         await WriteAsync("voter", keysBefore: 0);

@@ -91,8 +91,10 @@ internal sealed class RecoveryShellCommands(SurvivingMembers survivors, PeerUrlC
     private string DescribeJoin(ClusterMember first) => "Members with --join need none of the commands below"
         + (survivors.Best.LastKnown.IsLearner
             ? $". But {survivors.NameOf(first.Id)} was a learner, and they would not find it unless their --join lists "
-                + $"{first.ClientUrls.DefaultIfEmpty("its client URL").First()}.\nSo move that directory to the host of a voter, "
-                + "and start that voter with it and its usual flags. Start the others, and the learner too, with empty ones."
+                + $"{first.ClientUrls.DefaultIfEmpty("its client URL").First()}.\nSo with --join, move that directory to the "
+                + "host of a voter, and start that voter with it and its usual flags. Start the others, and the learner too, "
+                + "with empty ones.\nWithout --join, the commands below make the learner a voter. To undo that, remove it at the "
+                + "end, and add it again."
             : ": start this one with that directory, and the others with empty ones.");
 
     /// <summary>

@@ -26,9 +26,9 @@ internal static class QuorumRecovery
         if (answering.Count > 0)
         {
             throw new BackupException($"{string.Join(", ", answering)}: stop all members first, or there "
-                + "would be two clusters. Empty members with --join may keep running; with TLS, give --profile, or "
-                + "--cacert, --cert and --key to ask them. If that server is not a member, or this is a drill with copies, "
-                + "add --skip-peer-check");
+                + "would be two clusters. Empty members with --join may keep running; with TLS, give --cluster-secret, "
+                + "--profile, or --cacert, --cert and --key to ask them. If that server is not a member, or this is a drill "
+                + "with copies, add --skip-peer-check");
         }
     }
 
