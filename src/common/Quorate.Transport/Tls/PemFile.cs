@@ -113,8 +113,7 @@ internal static class PemFile
         }
 
         // Each whole list has two boundaries. No text has these control characters, but a list in DER does.
-        int boundaries = text.Split('\n').Count(line => line.Contains(ListEnding, StringComparison.Ordinal)
-            && (line.Contains("-BEGIN ", StringComparison.Ordinal) || line.Contains("-END ", StringComparison.Ordinal)));
+        int boundaries = text.Split('\n').Count(IsListBoundary);
         return boundaries > 2 * lists.Count || text.AsSpan().ContainsAnyInRange('\x01', '\x08')
             ? throw new PemException($"{path} has a part that is damaged, or is no revocation list") : lists;
     }
@@ -234,6 +233,11 @@ internal static class PemFile
         .Replace('\uFEFF', '\n').Replace("\u00EF\u00BB\u00BF", "\n").Replace("\u00FF\u00FE", "\n").Replace("\u00FE\u00FF", "\n")
         .Replace("----------BEGIN", "-----\n-----BEGIN")
         .Split('\n', '\r').Where(line => line.AsSpan().TrimStart() is not ['#', ..]));
+
+    /// <summary>Whether a line begins or ends a revocation list, even if it is damaged or cut short.</summary>
+    private static bool IsListBoundary(string line) => line.Contains(ListEnding, StringComparison.Ordinal)
+        ? line.Contains("-BEGIN ", StringComparison.Ordinal) || line.Contains("-END ", StringComparison.Ordinal)
+        : line.Length > Dashes.Length && $"{Begin}X509 {ListEnding}".StartsWith(line, StringComparison.Ordinal);
 
     private static void AddIfSound(X509Certificate2Collection all, byte[] data)
     {

@@ -87,9 +87,16 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
 
     /// <summary>
     /// Queues an action that receives the applied state once the database is committed at that state. Only the applier's thread
-    /// may call it; other threads use <see cref="Applier.Capture"/>.
+    /// may call it; other threads use <see cref="Applier.Capture"/>. An action that waits already is not queued again, or
+    /// snapshots that fall due faster than they are saved would pile up.
     /// </summary>
-    public void Capture(Action<CapturedState> use) => _captures.Add(use);
+    public void Capture(Action<CapturedState> use)
+    {
+        if (!_captures.Contains(use))
+        {
+            _captures.Add(use);
+        }
+    }
 
     /// <summary>
     /// Gives the batch to an idle committer if it is due, or if actions wait for it. Every commit takes those actions along,

@@ -13,8 +13,8 @@ namespace Quorate.Replication.Applying;
 internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, MemberOptions options)
 {
     /// <summary>
-    /// The bytes that a written byte owes. A scan reads the live rows as well as the obsolete ones, so at this rate it ends
-    /// before the writes have added a quarter of the database.
+    /// The bytes that a written byte owes. A scan reads the live rows as well as the obsolete ones, so with rows of similar
+    /// sizes it ends before the writes have added a quarter of the database.
     /// </summary>
     private const int ScannedPerWritten = 4;
 

@@ -45,8 +45,11 @@ internal sealed class DatabaseWorker : Worker
     private readonly MemberOptions _options;
     private readonly MemberLogger _log;
 
-    /// <summary>Held during a run of the scan. An applier that has to wait for a commit then waits for the scan too.</summary>
-    private readonly Lock _scanning = new();
+    /// <summary>
+    /// Held during a commit with its actions, and during a run of the scan. An applier with too large a batch waits for these
+    /// too, or the batch would keep growing meanwhile.
+    /// </summary>
+    private readonly Lock _busy = new();
     private Action[]? _request;
     private (long Count, long Bytes) _requestedRows;
     private TaskCompletionSource? _defragmentation;
@@ -102,7 +105,7 @@ internal sealed class DatabaseWorker : Worker
     /// <summary>Blocks the applier until the batch that it has frozen is committed, which it may do itself.</summary>
     public void WaitForCommit()
     {
-        lock (_scanning)
+        lock (_busy)
         {
             _backend.CommitFrozen();
         }
@@ -206,7 +209,7 @@ internal sealed class DatabaseWorker : Worker
 
     private void Scan()
     {
-        lock (_scanning)
+        lock (_busy)
         {
             _scanner.Run(stepped: () =>
             {
@@ -281,7 +284,12 @@ internal sealed class DatabaseWorker : Worker
 
     private void CommitRequested()
     {
-        if (Volatile.Read(ref _request) is { } afterwards)
+        if (Volatile.Read(ref _request) is not { } afterwards)
+        {
+            return;
+        }
+
+        lock (_busy)
         {
             _backend.CommitFrozen();
             foreach (Action action in afterwards)
@@ -291,9 +299,10 @@ internal sealed class DatabaseWorker : Worker
 
             _scanner.NoteCommit(_requestedRows.Count, _requestedRows.Bytes);
             Volatile.Write(ref _request, null);
-            Applier?.Wake();
-            UpdateDiskSpace(isCommitted: true);
         }
+
+        Applier?.Wake();
+        UpdateDiskSpace(isCommitted: true);
     }
 
     private void UpdateDiskSpace(bool isCommitted) =>

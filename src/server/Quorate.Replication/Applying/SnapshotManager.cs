@@ -60,16 +60,7 @@ internal sealed class SnapshotManager(MemberContext local, ReplicatedState store
         _snapshotIndex = applied;
         _bytesSinceSnapshot = 0;
         _mustSnapshot = false;
-        batches.Capture(captured =>
-        {
-            Snapshot snapshot = captured.ToSnapshot();
-            long began = _time.GetTimestamp();
-            _options.Metrics.SnapshotEncoding.Observe(_files.Save(snapshot));
-            _options.Metrics.SnapshotSync.Observe(_time.GetElapsedTime(began));
-            _options.Metrics.SnapshotSave.Observe(_time.GetElapsedTime(began));
-            local.Inbox.Post(new LoopEvent(LoopEventKind.SnapshotSaved, 0, snapshot.Metadata));
-            _log.Info("saved snapshot to disk", ("snapshot-index", snapshot.Metadata.Index));
-        });
+        batches.Capture(Save);
     }
 
     /// <summary>
@@ -99,6 +90,17 @@ internal sealed class SnapshotManager(MemberContext local, ReplicatedState store
         _files.RemoveDatabasesBefore(metadata.Index);
         _options.Metrics.SnapshotsApplying.Set(0);
         LogInstall("applied snapshot", metadata, metadata.Index);
+    }
+
+    private void Save(CapturedState captured)
+    {
+        Snapshot snapshot = captured.ToSnapshot();
+        long began = _time.GetTimestamp();
+        _options.Metrics.SnapshotEncoding.Observe(_files.Save(snapshot));
+        _options.Metrics.SnapshotSync.Observe(_time.GetElapsedTime(began));
+        _options.Metrics.SnapshotSave.Observe(_time.GetElapsedTime(began));
+        local.Inbox.Post(new LoopEvent(LoopEventKind.SnapshotSaved, 0, snapshot.Metadata));
+        _log.Info("saved snapshot to disk", ("snapshot-index", snapshot.Metadata.Index));
     }
 
     private void LogInstall(string message, SnapshotMetadata metadata, ulong applied) =>

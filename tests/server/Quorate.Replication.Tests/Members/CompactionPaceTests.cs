@@ -120,6 +120,24 @@ public sealed class CompactionPaceTests
     }
 
     [Fact]
+    public void Snapshots_that_fall_due_during_a_commit_are_saved_as_one()
+    {
+        Start(options => options with { SnapshotCount = 2 });
+        _cluster.RunFor(TimeSpan.FromSeconds(3));
+        _cluster[0].Lines.Clear();
+        _cluster[0].MayRun = loop => loop != "committer";
+        for (int put = 0; put < 30; put++)
+        {
+            _cluster.Put(_cluster[0], "key", "value");
+        }
+
+        _cluster[0].MayRun = null;
+        _cluster.Settle();
+
+        Assert.Single(_cluster[0].Lines, line => line.Contains("saved snapshot to disk", StringComparison.Ordinal));
+    }
+
+    [Fact]
     public void An_applier_that_always_has_entries_left_removes_rows_too()
     {
         Start(options => options);

@@ -61,6 +61,7 @@ public sealed class AccessFileTests : IDisposable
     [InlineData("PEM lists", "first part", "b", "b")]
     [InlineData("PEM lists", "empty", Unreadable, Unreadable)]
     [InlineData("PEM lists", "cut short", Unreadable, Unreadable)]
+    [InlineData("PEM lists", "cut in the second part's first line", Unreadable, Unreadable)]
     [InlineData("PEM lists", "a key", Unreadable, Unreadable)]
     [InlineData("PEM lists", "a certificate", Unreadable, Unreadable)]
     [InlineData("PEM lists", "after a certificate", "nobody", "nobody")]
@@ -191,6 +192,7 @@ public sealed class AccessFileTests : IDisposable
         "before a cut certificate" => intact + ToPem(_first)[..100],
         "a directory" => null,
         "cut short" => intact[..^60],
+        "cut in the second part's first line" => first + second[..12],
         "twice" => intact + intact,
         "first part" => first,
         "first part and a line break" => $"{first}\n",
