@@ -77,7 +77,7 @@ internal sealed class AdmissionQueue
             waiting.Value.Add(ticket);
             _timer ??= _time.CreateTimer(_ => GrantNext(), null, s_checkInterval, s_checkInterval);
             GrantNext();
-            _waits += ticket.Place is null ? 0 : 1;
+            _waits += ticket.Room.Bytes == 0 ? 1 : 0;
             return ticket;
         }
     }
