@@ -28,7 +28,7 @@ public sealed class CheckedCallRunnerTests
     }
 
     [Fact]
-    public void A_learner_responds_to_every_call_as_a_follower_does()
+    public async Task A_learner_responds_to_every_call_as_a_follower_does()
     {
         var cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember follower = cluster.Machines.First(machine => machine != cluster.Leader), learner = cluster.AddMachine("d");
@@ -38,11 +38,23 @@ public sealed class CheckedCallRunnerTests
         VirtualServices ofFollower = new(follower), ofLearner = new(learner);
 
         // Only the first compaction succeeds.
-        Assert.Equal((0, ""), Call(ofLearner, "/v3/kv/compaction"));
-        Assert.All(RpcMethod.All.Values.Where(method => !method.IsLongLived).SelectMany(method => method.Paths), path =>
-            Assert.Equal(Call(ofFollower, path), Call(ofLearner, path)));
+        Assert.Equal((0, ""), await CallAsync(ofLearner, "/v3/kv/compaction"));
+        foreach (string path in RpcMethod.All.Values.Where(method => !method.IsLongLived).SelectMany(method => method.Paths))
+        {
+            Assert.Equal((path, await CallAsync(ofFollower, path)), (path, await CallAsync(ofLearner, path)));
+        }
 
-        (int, string) Call(VirtualServices services, string path) => cluster.Wait(services.CallAsync(path, new Empty()));
+        // Some calls work on other threads, as when they hash a password, so no limit in virtual time is long enough for them.
+        async Task<(int, string)> CallAsync(VirtualServices services, string path)
+        {
+            Task<(int, string)> call = services.CallAsync(path, new Empty());
+            await Eventually.HoldsAsync(() =>
+            {
+                cluster.RunFor(TimeSpan.FromMilliseconds(50));
+                return call.IsCompleted;
+            });
+            return await call;
+        }
     }
 
     [Fact]
