@@ -26,6 +26,7 @@ internal static class CtlProgram
             ("get", "Gets a key or the range of keys [key, range_end)"),
             ("import", "Writes the keys of an exported file to the cluster"),
             ("lease", "Grants, renews, inspects and revokes leases"),
+            ("ls", "Lists the keys and folders directly under a prefix"),
             ("put", "Sets the value of a key"),
             ("txn", "Runs a transaction that is read from standard input"),
             ("undo", "Reverts the keys under a prefix to an earlier state"),
@@ -72,7 +73,7 @@ internal static class CtlProgram
         .. ClusterInitCommand.All, .. LimitCommands.All, .. MirrorCommand.All, .. CheckCommands.All, .. EtcdutlForwarder.All,
         .. ClusterSecretCommands.All, IssueCredentialsCommand.Command, ConsoleCommand.Command, TopCommand.Command,
             CallsCommand.Command,
-        DuCommand.Command, .. PrefixCommands.All,
+        DuCommand.Command, ListCommand.Command, .. PrefixCommands.All,
         new("completion", "bash|zsh|fish|powershell", "Generates a completion script for a shell",
             "source <(etcdctl completion bash)", _ => { }, context => Print(CompletionScript.For(Table!, context.Arguments))),
         new("help", "[command]", "Prints the help for a command", "etcdctl help member add", HelpText.Flags,
@@ -91,7 +92,6 @@ internal static class CtlProgram
         ["cluster-health"] = "etcdctl endpoint health",
         ["set"] = "etcdctl put",
         ["rm"] = "etcdctl del",
-        ["ls"] = "etcdctl get --prefix --keys-only",
     })
     {
         MostUsedFlags =

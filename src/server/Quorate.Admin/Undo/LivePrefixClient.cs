@@ -154,7 +154,8 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     public async Task<long> GrantAsync(TimeSpan ttl, CancellationToken cancellation) =>
         (await RepeatAsync(() => client.GrantLeaseAsync(ttl, 0, cancellation), cancellation).ConfigureAwait(false)).Id;
 
-    private async Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellation)
+    /// <summary>Reads a range within the prefix, and repeats the call after a transient error.</summary>
+    public async Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellation)
     {
         RangeResponse response = await RepeatAsync(() =>
             client.CallAsync(request, EtcdClient.StartRange, isRead: true, cancellation), cancellation).ConfigureAwait(false);
