@@ -23,7 +23,7 @@ internal static class ConsoleRoutes
     /// </summary>
     private static readonly TimeSpan s_heartbeat = TimeSpan.FromMilliseconds(250);
 
-    private static readonly LargeRequestLimiter s_undo = new(1);
+    private static readonly LargeRequestLimiter s_plans = new(1);
 
     private static readonly Dictionary<string, Route> s_routes = new()
     {
@@ -37,8 +37,9 @@ internal static class ConsoleRoutes
         ["top"] = new(CallReportRoutes.TopAsync, new LargeRequestLimiter(MaxReports)),
         ["calls"] = new(CallReportRoutes.ListAsync, new LargeRequestLimiter(MaxReports)),
         ["export"] = new(ExportRoute.ExportAsync, new LargeRequestLimiter(1)),
-        ["undo/plan"] = new(UndoRoutes.PlanAsync, s_undo),
-        ["undo/write"] = new(UndoRoutes.WriteAsync, s_undo, Writes: true),
+        ["undo/plan"] = new(UndoRoutes.PlanAsync, s_plans),
+        ["undo/write"] = new(UndoRoutes.WriteAsync, s_plans, Writes: true, caller => caller.MaxMessageBytes),
+        ["import/plan"] = new(ImportRoute.PlanAsync, s_plans, Writes: true, ImportRoute.MaxFileBytes),
     };
 
     /// <param name="path">Begins with <see cref="Prefix"/>.</param>
@@ -53,10 +54,10 @@ internal static class ConsoleRoutes
                 throw ConsoleErrors.ReadOnly();
             }
 
-            if (route.Queue == s_undo && caller.Group == CallerPrivilegeLevel.Strangers)
+            if (route.Queue == s_plans && caller.Group == CallerPrivilegeLevel.Strangers)
             {
                 // A stranger is a user who is not logged in. If authentication is on, this call fails for such a user, who is
-                // thus refused before the large request of an undo is read into memory.
+                // thus refused before the large request of an undo or an import is read into memory.
                 await caller.Client.ListMembersAsync(cancellation);
             }
 
@@ -91,7 +92,7 @@ internal static class ConsoleRoutes
     private static async Task ServeAsync(Route route, ConsoleCaller caller, Stream input, Stream output,
         CancellationToken cancellation)
     {
-        long base64Bytes = route is { Queue: not null, Writes: true } ? 4L * caller.MaxMessageBytes / 3 : 0;
+        long base64Bytes = 4L * (route.MaxDataBytes?.Invoke(caller) ?? 0) / 3;
         int limit = int.CreateSaturating(MaxRequestBytes + base64Bytes);
         using JsonDocument body = RequestJson.Parse(await ReadAsync(input, limit, cancellation));
         JsonObject result = await RunAsync(route, caller, body.RootElement, output, cancellation);
@@ -148,8 +149,9 @@ internal static class ConsoleRoutes
     }
 
     /// <param name="Queue">Limits how many requests run at once, for a route that needs much memory; otherwise null.</param>
+    /// <param name="MaxDataBytes">How many bytes a request may carry in base64, beyond the usual limit; null for none.</param>
     private sealed record Route(Func<ConsoleCall, Task<JsonObject>> RunAsync, LargeRequestLimiter? Queue = null,
-        bool Writes = false);
+        bool Writes = false, Func<ConsoleCaller, int>? MaxDataBytes = null);
 
     private readonly record struct Line(ReadOnlyMemory<byte> Bytes, TaskCompletionSource? Sent = null);
 }

@@ -35,6 +35,7 @@ internal static class UndoJson
         {
             UndoAction.SkipChanged => "it was changed later",
             UndoAction.SkipLeaseEnded => "its lease has ended",
+            UndoAction.SkipLeased => "it has a lease",
             UndoAction.SkipDenied => "you may not write it, or another key of its lease",
             UndoAction.SkipTooLarge => "it is too large for a transaction",
             _ => "",

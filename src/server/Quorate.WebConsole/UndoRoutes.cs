@@ -12,9 +12,6 @@ namespace Quorate.WebConsole;
 /// </summary>
 internal static class UndoRoutes
 {
-    private const int StepsPerLine = 128;
-    private const int BytesPerLine = 32 * 1024;
-
     /// <summary>
     /// Plans an undo, and sends its steps to the page as progress. The result lists the obstacles, if any, that forbid the page
     /// to have the steps written.
@@ -32,7 +29,8 @@ internal static class UndoRoutes
         var planner = new UndoPlanner(live, UndoTargetState.InHistory(live, revision, until, call.Cancellation));
         try
         {
-            IReadOnlyList<string> obstacles = await SendPlanAsync(call, planner.PlanAsync(head, call.Cancellation));
+            SentPlan plan = await SentPlan.SendAsync(call, planner.PlanAsync(head, call.Cancellation));
+            IReadOnlyList<string> obstacles = await plan.FindObstaclesAsync(UndoCapacityCheck.CompactionWarning);
             return new JsonObject { ["obstacles"] = HealthVerdictJson.Texts(obstacles) };
         }
         catch (EtcdCompactedException)
@@ -47,8 +45,8 @@ internal static class UndoRoutes
     }
 
     /// <summary>
-    /// Writes the steps of an undo that the request contains. Their outcomes are sent as progress, so that the page learns what
-    /// was written even if an error follows.
+    /// Writes the steps of an undo or an import that the request contains. Their outcomes are sent as progress, so that the page
+    /// learns what was written even if an error follows.
     /// </summary>
     public static async Task<JsonObject> WriteAsync(ConsoleCall call)
     {
@@ -75,44 +73,6 @@ internal static class UndoRoutes
                 ["written"] = done.Count(step => step.Writes),
                 ["skipped"] = new JsonArray([.. done.Where(step => !step.Writes).Select(UndoJson.OutcomeOf)]),
             });
-        }
-    }
-
-    private static async Task<IReadOnlyList<string>> SendPlanAsync(ConsoleCall call, IAsyncEnumerable<UndoStep> steps)
-    {
-        UndoCapacityCheck capacity = await UndoCapacityCheck.ReadAsync(call.Client, call.Cancellation);
-        bool hasKubernetesObjects = false;
-        List<UndoStep> line = [];
-        long bytes = 0;
-        await foreach (UndoStep step in steps)
-        {
-            if (step.Writes)
-            {
-                capacity.Add(step);
-                hasKubernetesObjects |= KubernetesKeys.Contain(step);
-            }
-
-            line.Add(step);
-            bytes += (step.Now?.CalculateSize() ?? 0) + (step.Then?.CalculateSize() ?? 0);
-            if (line.Count == StepsPerLine || bytes >= BytesPerLine)
-            {
-                await SendLineAsync();
-            }
-        }
-
-        await SendLineAsync();
-        if (hasKubernetesObjects)
-        {
-            return [KubernetesKeys.Warning, "Use the command at the bottom of the page."];
-        }
-
-        IReadOnlyList<string> obstacles = await capacity.FindObstaclesAsync(call.Cancellation);
-        return obstacles.Count == 0 ? [] : [.. obstacles, $"{UndoCapacityCheck.CompactionWarning}."];
-
-        async Task SendLineAsync()
-        {
-            await call.SendAsync(new JsonObject { ["steps"] = new JsonArray([.. line.Select(UndoJson.Of)]) });
-            (line, bytes) = ([], 0);
         }
     }
 }

@@ -1,3 +1,4 @@
+using Quorate.Admin.Exports;
 using Quorate.Admin.Undo;
 
 namespace Quorate.Tools.Undo;
@@ -19,5 +20,5 @@ internal sealed record PlanKind(string Command, string Source, string WhyNoLease
         new("undo", "at that revision", "has ended", UndoCapacityCheck.CompactionWarning, NeedsAllToFit: false);
 
     public static readonly PlanKind Import =
-        new("import", "in the file", "cannot be imported", "`etcdctl du` shows what uses the space", NeedsAllToFit: true);
+        new("import", "in the file", "cannot be imported", ImportPlanner.SpaceAdvice, NeedsAllToFit: true);
 }

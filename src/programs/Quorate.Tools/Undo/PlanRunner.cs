@@ -1,3 +1,4 @@
+using Quorate.Admin.Exports;
 using Quorate.Admin.Undo;
 using Quorate.CommandLine;
 
@@ -109,8 +110,8 @@ internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, Le
         if (kind.NeedsAllToFit
             && await writer.FindTooLargeAsync(_plan.Read(), isPreview, cancellation).ConfigureAwait(false) is { } large)
         {
-            throw new CommandException(ExitCodes.Error, $"nothing was written: {ValueText.Of(large.Key)}, with a value of "
-                + $"{large.Then?.Value.Length ?? 0} bytes, is too large for a transaction (--max-request-bytes)");
+            throw new CommandException(ExitCodes.Error,
+                $"nothing was written: {ValueText.Of(large.Key)}, {ImportPlanner.DescribeTooLarge(large)}");
         }
     }
 

@@ -92,6 +92,7 @@ internal sealed class FolderReader(Func<RangeRequest, Task<RangeResponse>> range
             return ByteString.CopyFrom([.. entry.Key.Span, 0]);
         }
 
-        return entry.Key.Span[prefix.Length..].ContainsAnyExcept((byte)0xff) ? KeyRange.Prefix(EtcdBytes.Of(entry.Key)).End : null;
+        bool isLast = !entry.Key.Span[prefix.Length..].ContainsAnyExcept((byte)0xff);
+        return isLast ? null : KeyRange.Prefix(EtcdBytes.Of(entry.Key)).End;
     }
 }

@@ -43,16 +43,9 @@ internal static class ImportCommand
         using ImportFile file = Read(context.Arguments is [{ Length: > 0 } path] ? path
             : throw CommandException.BadArguments("import takes one file, or - for standard input"));
         var planner = new ImportPlanner(file, options);
-        if (file.IsPartial)
+        foreach (string note in file.Notes(showsValues: !context.IsJson))
         {
-            runner.Output.Say("The file has only some of the keys of its range, because get had a limit or a filter.");
-        }
-
-        if (file.IsResponse && !context.IsJson)
-        {
-            // The file is the output of "get -w json". A value that somebody has typed into it as plain text may happen to be
-            // valid base64, and would then be stored as other bytes than intended.
-            runner.Output.Say("The file has its keys and values in base64. The plan shows them decoded, as they will be stored.");
+            runner.Output.Say(note);
         }
 
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);

@@ -11,9 +11,10 @@ namespace Quorate.Admin.Exports;
 /// if the original changes, and the content need not fit into memory. The keys are loaded into memory only if they must be
 /// sorted.
 /// </summary>
-internal sealed class ImportFile : IDisposable
+/// <param name="scratch">The temporary file, which is disposed with this object.</param>
+internal sealed class ImportFile(Stream scratch) : IDisposable
 {
-    private readonly KeyValueTempFile _pairs = new();
+    private readonly KeyValueTempFile _pairs = new(scratch);
     private readonly List<long> _offsets = [];
     private ByteString _lastKey = ByteString.Empty;
     private bool _isSorted = true;
@@ -32,6 +33,23 @@ internal sealed class ImportFile : IDisposable
     public bool IsResponse { get; set; }
 
     public int Count => _offsets.Count;
+
+    /// <summary>What the user should know about the file before agreeing to its plan.</summary>
+    /// <param name="showsValues">Whether the plan is shown with its values as text.</param>
+    public IEnumerable<string> Notes(bool showsValues)
+    {
+        if (IsPartial)
+        {
+            yield return "The file has only some of the keys of its range, because get had a limit or a filter.";
+        }
+
+        if (IsResponse && showsValues)
+        {
+            // A value that somebody has typed into such a file as plain text may happen to be valid base64, and would then be
+            // stored as other bytes than intended.
+            yield return "The file has its keys and values in base64. The plan shows them decoded, as they will be stored.";
+        }
+    }
 
     public void Add(KeyValue pair, int line)
     {

@@ -25,15 +25,17 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
     private bool _hasValues;
     private ExportSummary? _summary;
 
+    /// <param name="createScratch">Creates the empty streams that hold copies of the input; by default, temporary files.</param>
     /// <exception cref="InvalidDataException">The input is invalid. The message begins with the line number.</exception>
     public static ImportFile Parse(Stream input, int maxTokenBytes = JsonTokenReader.MaxTokenBytes,
-        int maxValueBytes = MaxValueBytes)
+        int maxValueBytes = MaxValueBytes, Func<Stream>? createScratch = null)
     {
-        var file = new ImportFile();
+        createScratch ??= KeyValueTempFile.CreateTemporaryFile;
+        var file = new ImportFile(createScratch());
         try
         {
-            using var json = new JsonTokenReader(input, maxTokenBytes);
-            using FileStream joinedLines = KeyValueTempFile.CreateTemporaryFile();
+            using var json = new JsonTokenReader(input, maxTokenBytes, createScratch);
+            using Stream joinedLines = createScratch();
             new ImportParser(json, file, joinedLines, maxValueBytes).ReadFile();
             file.Complete();
             return file;

@@ -13,6 +13,9 @@ namespace Quorate.Admin.Exports;
 /// </summary>
 internal sealed class ImportPlanner
 {
+    /// <summary>The advice if the writes would exceed the cluster's quota or a limit.</summary>
+    public const string SpaceAdvice = "`etcdctl du` shows what uses the space";
+
     private readonly ImportFile _file;
     private readonly ImportOptions _options;
     private readonly ByteString _source;
@@ -68,6 +71,10 @@ internal sealed class ImportPlanner
     /// nothing is to be deleted. Then it is the longest prefix that all imported keys share.
     /// </summary>
     public ByteString Scope { get; }
+
+    /// <summary>Says why a step stops the import, in words that follow its key.</summary>
+    public static string DescribeTooLarge(UndoStep step) =>
+        $"with a value of {step.Then?.Value.Length ?? 0} bytes, is too large for a transaction (--max-request-bytes)";
 
     /// <param name="head">The current revision of the cluster.</param>
     /// <param name="earlier">Keys that were changed after this revision are skipped; null to skip none.</param>

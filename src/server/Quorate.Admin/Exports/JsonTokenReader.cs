@@ -1,6 +1,5 @@
 using System.Text;
 using System.Text.Json;
-using Quorate.Admin.Undo;
 
 namespace Quorate.Admin.Exports;
 
@@ -26,6 +25,7 @@ internal sealed class JsonTokenReader : IDisposable
 
     private readonly Stream _input;
     private readonly int _maxTokenBytes;
+    private readonly Func<Stream> _createScratch;
     private readonly Stream? _transcoded;
     private JsonReaderState _state = new(new() { AllowTrailingCommas = true, CommentHandling = JsonCommentHandling.Skip });
     private byte[] _buffer = new byte[1 << 16];
@@ -34,9 +34,10 @@ internal sealed class JsonTokenReader : IDisposable
     private bool _isAtEnd;
 
     /// <param name="input">The stream to read, which disposing the reader leaves open.</param>
-    public JsonTokenReader(Stream input, int maxTokenBytes)
+    /// <param name="createScratch">Creates a temporary file for the rest of a long string.</param>
+    public JsonTokenReader(Stream input, int maxTokenBytes, Func<Stream> createScratch)
     {
-        (_input, _maxTokenBytes) = (input, maxTokenBytes);
+        (_input, _maxTokenBytes, _createScratch) = (input, maxTokenBytes, createScratch);
         _end = input.ReadAtLeast(_buffer.AsSpan(0, 4), 4, throwOnEndOfStream: false);
         if (DetectWideEncoding(_buffer.AsSpan(0, _end)) is { } encoding)
         {
@@ -207,7 +208,7 @@ internal sealed class JsonTokenReader : IDisposable
         }
         else
         {
-            using FileStream rest = KeyValueTempFile.CreateTemporaryFile();
+            using Stream rest = _createScratch();
             CopyRestOfString(rest);
             int length = _end + (int)rest.Length;
             Array.Resize(ref _buffer, Math.Max(length, Math.Min(2 * _end, _maxTokenBytes)));
@@ -223,7 +224,7 @@ internal sealed class JsonTokenReader : IDisposable
     /// Copies blocks of the input to a file until one has a quote that is not escaped, or the input ends. A string that is too
     /// long is thus refused without holding it in memory.
     /// </summary>
-    private void CopyRestOfString(FileStream file)
+    private void CopyRestOfString(Stream file)
     {
         byte[] block = new byte[1 << 16];
         bool isEscaped = int.IsOddInteger(_end - _buffer.AsSpan().TrimEnd((byte)'\\').Length);

@@ -5,11 +5,12 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Admin.Undo;
 
 /// <summary>Key-value pairs in a temporary file, for more data than should be in memory.</summary>
-internal sealed class KeyValueTempFile : IDisposable
+/// <param name="file">An empty stream to use in place of a temporary file; it is disposed with this object.</param>
+internal sealed class KeyValueTempFile(Stream? file = null) : IDisposable
 {
     private const int HugeValueBytes = 32 << 20;
 
-    private readonly FileStream _file = CreateTemporaryFile();
+    private readonly Stream _file = file ?? CreateTemporaryFile();
 
     /// <summary>The offset of the next write or read.</summary>
     public long Position

@@ -25,6 +25,9 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     /// <summary>A revision by which all steps that were reported as written had been written; 0 if there are none.</summary>
     public long LastRevision { get; private set; }
 
+    /// <summary>The bytes that a step adds to a transaction.</summary>
+    public static long SizeOf(UndoStep step) => (2L * step.Key.Length) + (step.Then?.Value.Length ?? 0);
+
     /// <exception cref="EtcdException">The cluster refused a write or is unavailable. Earlier steps stay written.</exception>
     public async Task WriteAsync(IEnumerable<UndoStep> steps, CancellationToken cancellation)
     {
@@ -110,8 +113,6 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
             return false;
         }
     }
-
-    private static long SizeOf(UndoStep step) => (2L * step.Key.Length) + (step.Then?.Value.Length ?? 0);
 
     private static bool IsTooLarge(EtcdException error) =>
         error.Kind is EtcdErrorKind.RequestIsTooLarge or EtcdErrorKind.MessageIsTooLarge;

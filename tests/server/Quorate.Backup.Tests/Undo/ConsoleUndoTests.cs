@@ -50,6 +50,17 @@ public sealed class ConsoleUndoTests
         Assert.Equal("a=1", await cluster.StateAsync());
     }
 
+    [Theory]
+    [InlineData("""{"file":1}""", "has no file")]
+    [InlineData("""{"file":"?"}""", "has no file in base64")]
+    [InlineData("""{"file":"ew=="}""", "line 1: the file is empty or ends too early")]
+    [InlineData("""{"file":"eyJrZXlzIjpbXX0=","deletes":true}""", "--delete refuses a file without keys")]
+    public async Task An_import_that_is_invalid_gets_its_reason(string request, string reason)
+    {
+        await using UndoCluster cluster = await UndoCluster.StartAsync();
+        Assert.Matches($"\"code\":3,.*{reason}", await CallAsync(cluster, "import/plan", Body(request)));
+    }
+
     private static MemoryStream Body(string json) => new(Encoding.UTF8.GetBytes(json));
 
     private static async Task<string> CallAsync(UndoCluster cluster, string route, Stream input, bool isRoot = true)

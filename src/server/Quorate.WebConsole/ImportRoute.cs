@@ -1,0 +1,83 @@
+using System.Text.Json;
+using System.Text.Json.Nodes;
+using Google.Protobuf;
+using Quorate.Admin.Exports;
+using Quorate.Admin.Undo;
+using Quorate.CommandLine;
+
+namespace Quorate.WebConsole;
+
+/// <summary>
+/// Checks a file and plans its import as "etcdctl import" does. The page has the steps written like those of an undo. The file
+/// stays in memory, because a member in a container may have no place for temporary files.
+/// </summary>
+internal static class ImportRoute
+{
+    /// <summary>While a file is received, decoded and parsed, it needs several times its size.</summary>
+    private const int ShareOfMemory = 128;
+
+    private const int MostFileBytes = 32 << 20;
+
+    /// <summary>The size of the largest file that the route accepts.</summary>
+    public static int MaxFileBytes(ConsoleCaller caller) => Math.Max(caller.MaxMessageBytes,
+        (int)Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / ShareOfMemory, MostFileBytes));
+
+    /// <summary>Sends the steps as progress. The result lists the obstacles, if any, that forbid having them written.</summary>
+    public static async Task<JsonObject> PlanAsync(ConsoleCall call)
+    {
+        using ImportFile file = ReadFile(call);
+        ImportPlanner planner = CreatePlanner(file, call);
+        var live = new LivePrefixClient(call.Client, planner.Scope);
+        long head = (await live.ReadHeadAsync(call.Cancellation)).Revision;
+        SentPlan plan = await SentPlan.SendAsync(call, planner.PlanAsync(live, head, earlier: null, call.Cancellation));
+        List<string> obstacles = [.. await plan.FindObstaclesAsync(ImportPlanner.SpaceAdvice)];
+        var writer = new UndoWriter(live, newLeaseTtl: null, _ => { });
+        if (obstacles.Count == 0 && plan.Largest is { } largest
+            && await writer.FindTooLargeAsync([largest], isPreview: true, call.Cancellation) is not null)
+        {
+            obstacles.Add($"The key {GoText.Quote(largest.Key.Span)}, {ImportPlanner.DescribeTooLarge(largest)}.");
+        }
+
+        return new JsonObject
+        {
+            ["prefix"] = planner.Scope.ToBase64(),
+            ["count"] = planner.Count,
+            ["notes"] = HealthVerdictJson.Texts(file.Notes(showsValues: true)),
+            ["obstacles"] = HealthVerdictJson.Texts(obstacles),
+        };
+    }
+
+    private static ImportFile ReadFile(ConsoleCall call)
+    {
+        if (!call.Body.TryGetProperty("file", out JsonElement field) || field.ValueKind != JsonValueKind.String
+            || !field.TryGetBytesFromBase64(out byte[]? content))
+        {
+            throw new FormatException("the request has no file in base64");
+        }
+
+        try
+        {
+            using var input = new MemoryStream(content);
+            return ImportParser.Parse(input, createScratch: () => new MemoryStream());
+        }
+        catch (InvalidDataException error)
+        {
+            throw new FormatException($"The file cannot be imported: {error.Message}", error);
+        }
+    }
+
+    private static ImportPlanner CreatePlanner(ImportFile file, ConsoleCall call)
+    {
+        try
+        {
+            return new ImportPlanner(file, new ImportOptions(PrefixOf("prefix"), PrefixOf("destination"), call.Flag("deletes"),
+                MayDeleteAll: false, call.Flag("writesLeasedKeys")));
+        }
+        catch (CommandException error)
+        {
+            throw new ArgumentException(error.Message, error);
+        }
+
+        ByteString? PrefixOf(string name) => call.Text(name) is { Length: > 0 } text ? ByteString.FromBase64(text) : null;
+    }
+}
