@@ -18,6 +18,7 @@ const views = {
   key: { title: 'Key', load: () => import('./views/key.js'), under: 'keys' },
   changes: { title: 'Changes', load: () => import('./views/changes.js'), under: 'keys' },
   undo: { title: 'Undo', load: () => import('./views/undo.js'), under: 'keys' },
+  import: { title: 'Import', load: () => import('./views/import.js'), under: 'keys' },
   sizes: { title: 'Sizes', load: () => import('./views/sizes.js') },
   watch: { title: 'Watch', load: () => import('./views/watch.js') },
   leases: { title: 'Leases and locks', load: () => import('./views/leases.js') },

@@ -65,6 +65,8 @@ export const session = {
   canLogIn: true,
   /** False for Go etcd and Quorate 0.3.0, which lack the ConsoleRoutes. */
   hasRoutes: true,
+  /** The size of the largest file that the host imports. */
+  maxImportBytes: Infinity,
   /** For the commands that the pages show. */
   endpoints: origin,
   flags: /** @type {string[]} */ ([]),
@@ -85,7 +87,7 @@ export const observer = {
   onLoginWanted: () => {},
 };
 
-/** @typedef {{ signal?: AbortSignal }} CallOptions */
+/** @typedef {{ signal?: AbortSignal, maxBytes?: number }} CallOptions A longer response fails with RESOURCE_EXHAUSTED. */
 
 /**
  * @param {string} path
@@ -94,8 +96,27 @@ export const observer = {
  * @returns {Promise<any>}
  */
 export async function call(path, body = {}, options = {}) {
-  const text = await (await post(path, body, options)).text();
+  const response = await post(path, body, options);
+  const text = await (options.maxBytes ? readAtMost(response, options.maxBytes) : response.text());
   return text ? JSON.parse(text) : {};
+}
+
+/**
+ * @param {Response} response
+ * @param {number} maxBytes
+ */
+async function readAtMost(response, maxBytes) {
+  const reader = response.body?.pipeThrough(new TextDecoderStream()).getReader();
+  let text = '';
+  for (let piece; (piece = (await reader?.read())?.value) !== undefined;) {
+    text += piece;
+    if (text.length > maxBytes) {
+      await reader?.cancel();
+      throw new ApiError('the response is too large for the page', 8);
+    }
+  }
+
+  return text;
 }
 
 /**
@@ -274,6 +295,7 @@ export const toKeyValue = (pair) => ({
  * @property {number} [revision]
  * @property {boolean} [keysOnly]
  * @property {boolean} [countOnly]
+ * @property {number} [maxBytes] Of the response.
  * @property {AbortSignal} [signal]
  */
 
@@ -282,7 +304,7 @@ export const toKeyValue = (pair) => ({
  * @param {RangeOptions} [options]
  * @returns {Promise<{ pairs: KeyValue[], count: number, more: boolean, revision: number }>}
  */
-export async function range(key, { end, limit, revision, keysOnly, countOnly, signal } = {}) {
+export async function range(key, { end, limit, revision, keysOnly, countOnly, maxBytes, signal } = {}) {
   const answer = await call(
     '/v3/kv/range',
     {
@@ -293,7 +315,7 @@ export async function range(key, { end, limit, revision, keysOnly, countOnly, si
       keys_only: keysOnly,
       count_only: countOnly,
     },
-    { signal },
+    { signal, maxBytes },
   );
   return {
     pairs: (answer.kvs ?? []).map(toKeyValue),

@@ -182,5 +182,8 @@ export function size(count) {
   return `${unit === 0 || count >= 9.95 ? Math.round(count) : count.toFixed(1)} ${units[unit]}`;
 }
 
+/** @type {(count: number, noun: string) => string} Such as "1 key" or "1,200 keys". */
+export const counted = (count, noun) => `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`;
+
 /** @param {string} decimal */
 export const toHexId = (decimal) => BigInt(decimal).toString(16);

@@ -7,6 +7,7 @@ import { fill, h } from './dom.js';
 const MOST = 5;
 const LONGEST_VALUE = 1000;
 const DASH = 0x2d;
+const ZERO_WARNING = '# No argument can contain a zero byte: ';
 
 /** @type {string[]} */
 const recent = [];
@@ -31,7 +32,11 @@ const escape = (bytes) =>
     .join('')
     .replace(/[^ -~]|['\\]/g, (found) => (found === '\n' ? '\\n' : `\\x${found.charCodeAt(0).toString(16).padStart(2, '0')}`));
 
-/** @typedef {string | Uint8Array} Word An argument of etcdctl: keys and values are bytes, all others are strings. */
+/**
+ * @typedef {{ flag: string, value?: Uint8Array }} Flag Without a value, it takes that of the shell variable with its name.
+ * @typedef {string | Uint8Array | Flag} Word An argument of etcdctl. Keys, values and names are bytes.
+ * @typedef {{ endpoint?: string, before?: string, after?: string, program?: string }} Setting With text for the shell around it.
+ */
 
 /**
  * Shows the equivalent of what was just done.
@@ -45,31 +50,39 @@ export const told = (...words) => tell(words);
  * @param {Uint8Array} value
  * @param {boolean} keepsLease
  */
-export function toldPut(key, value, keepsLease) {
-  const words = ['put', ...(keepsLease ? ['--ignore-lease'] : []), key];
+export const toldPut = (key, value, keepsLease) => remember(putCommand(key, value, keepsLease ? ['--ignore-lease'] : []));
+
+/**
+ * @param {Uint8Array} key
+ * @param {Uint8Array} value
+ * @param {string[]} flags
+ */
+export function putCommand(key, value, flags) {
+  const words = ['put', ...flags, key];
   if (value.length > LONGEST_VALUE) {
-    tell(words, { after: ' < FILE_WITH_THE_VALUE' });
-  } else if (value.includes(0)) {
-    tell(words, { before: `printf %b '${escape(value)}' | ` });
-  } else {
-    tell([...words, value]);
+    return commandOf(words, { after: ' < FILE_WITH_THE_VALUE' });
   }
+
+  return value.includes(0) ? commandOf(words, { before: `printf %b '${escape(value)}' | ` }) : commandOf([...words, value]);
 }
 
 /**
  * @param {Word[]} words
- * @param {{ endpoint?: string, before?: string, after?: string, program?: string, isMinor?: boolean }} [options] With text
- *   for the shell around the command. A minor command is listed behind the latest one.
+ * @param {Setting & { isMinor?: boolean }} [options]
  */
-export function tell(
-  words,
-  { endpoint = session.endpoints, before = '', after = '', program = 'etcdctl', isMinor = false } = {},
-) {
-  const data = words.filter((word) => typeof word !== 'string');
+export const tell = (words, options) => remember(commandOf(words, options), options?.isMinor);
+
+/**
+ * @param {Word[]} words
+ * @param {Setting} [setting]
+ */
+export function commandOf(words, { endpoint = session.endpoints, before = '', after = '', program = 'etcdctl' } = {}) {
+  const data = words.filter((word) => word instanceof Uint8Array);
+  const hasZero = words.some((word) => typeof word !== 'string' && ('flag' in word ? word.value : word)?.includes(0));
   if (data.some((bytes) => bytes[0] === DASH)) {
     // A key or value that begins with a dash would be read as a flag, so it goes behind "--". For watch, the words behind "--"
     // are a program to run, so its key is passed in a variable.
-    words = words.filter((word) => typeof word === 'string');
+    words = words.filter((word) => !(word instanceof Uint8Array));
     if (words[0] === 'watch') {
       before = `ETCDCTL_WATCH_KEY=${quote(data[0])} `;
     } else {
@@ -78,8 +91,32 @@ export function tell(
   }
 
   // A shell would cut the key at the zero, and the command would affect other keys.
-  const warning = data.some((bytes) => bytes.includes(0)) ? '# No argument can contain a zero byte: ' : '';
-  const text = warning + before + [invocation(program, endpoint), ...words.map(quote)].join(' ') + after;
+  const warning = hasZero ? ZERO_WARNING : '';
+  return warning + before + [invocation(program, endpoint), ...words.map(toArgument)].join(' ') + after;
+}
+
+/** @param {Word} word */
+function toArgument(word) {
+  if (typeof word === 'string' || word instanceof Uint8Array) {
+    return quote(word);
+  }
+
+  return `--${word.flag}=${word.value ? quote(word.value) : `"$${word.flag}"`}`;
+}
+
+/** @param {string[]} commands Each runs only if the one before it has succeeded. If one is commented out, all are. */
+export function chain(commands) {
+  const warning = commands.some((text) => text.startsWith(ZERO_WARNING)) ? ZERO_WARNING : '';
+  return warning + commands.map((text) => text.slice(text.startsWith(ZERO_WARNING) ? ZERO_WARNING.length : 0)).join(' && ');
+}
+
+/**
+ * Shows a command at the bottom of the page.
+ *
+ * @param {string} text
+ * @param {boolean} [isMinor] A minor command is listed behind the latest one.
+ */
+export function remember(text, isMinor = false) {
   const place = isMinor ? 1 : 0;
   if (recent[place] !== text) {
     recent.splice(place, 0, text);

@@ -3,10 +3,10 @@ import { fromHex, showLines, toBase64, toBytes, toHex, toParameter, toText } fro
 import { toldPut } from './command.js';
 import { diffView } from './diff.js';
 import { fill, h } from './dom.js';
-import { formatJson, parseJson } from './json.js';
+import { findJsonError, formatJson, parseJson } from './json.js';
 import { ask, notify } from './notice.js';
-import { link } from './route.js';
-import { toLines } from './values.js';
+import { link, redraw } from './route.js';
+import { toLines, typeOf } from './values.js';
 
 /** @typedef {import('./api.js').KeyValue} KeyValue */
 
@@ -16,6 +16,9 @@ import { toLines } from './values.js';
  * @property {string} title
  * @property {(text: string) => Uint8Array | null} toValue Null for a text that is no value.
  */
+
+/** The characters that are shown on each side of an error. */
+const EXCERPT = 30;
 
 /**
  * A value is edited as text only if the text field returns it unchanged. The field turns every line ending into \n, so a value
@@ -58,6 +61,10 @@ export function drawEditor(place, key, seen, form = formOf(seen?.value ?? new Ui
       return;
     }
 
+    if (seen && typeOf(seen.value) === 'JSON' && !(await acceptsAsJson(field, toText(value) ?? '', toValue !== fromHex))) {
+      return;
+    }
+
     try {
       await write(place, key, seen, value, { ...form, text: field.value });
     } catch (error) {
@@ -83,6 +90,42 @@ export function drawEditor(place, key, seen, form = formOf(seen?.value ?? new Ui
     ),
   );
   field.focus();
+}
+
+/**
+ * Whether a value that was JSON may be saved: it still is JSON, or the user wants it anyway. If not, the cursor goes to the error.
+ *
+ * @param {HTMLTextAreaElement} field
+ * @param {string} value
+ * @param {boolean} isInField Whether the field shows the value as text.
+ */
+async function acceptsAsJson(field, value, isInField) {
+  const text = isInField ? field.value : value;
+  const error = findJsonError(text);
+  if (!error) {
+    return true;
+  }
+
+  const { at, expected } = error;
+  const lines = text.slice(0, at).split('\n');
+  const before = [...lines[lines.length - 1]];
+  const rest = text.slice(at, at + EXCERPT).split('\n')[0];
+  const isWanted = await ask('This is no longer valid JSON', (/** @type {(result: boolean | null) => void} */ close) => [
+    h('p', {}, `Line ${lines.length}, column ${before.length + 1}: expected ${expected}.`),
+    h('pre', { dir: 'ltr' }, before.slice(-EXCERPT).join(''), h('mark', {}, rest || ' ')),
+    h(
+      'div',
+      { class: 'buttons' },
+      h('button', { autofocus: true, onclick: () => close(null) }, 'Keep editing'),
+      h('button', { class: 'danger', onclick: () => close(true) }, 'Save anyway'),
+    ),
+  ]);
+  if (!isWanted && isInField) {
+    field.setSelectionRange(at, at);
+    field.focus();
+  }
+
+  return isWanted;
 }
 
 /**
@@ -137,7 +180,7 @@ async function write(place, key, seen, value, form) {
 export function reopen(key) {
   const target = link('key', { key: toParameter(key) });
   if (location.hash === target) {
-    dispatchEvent(new HashChangeEvent('hashchange'));
+    redraw();
   } else {
     location.replace(target);
   }

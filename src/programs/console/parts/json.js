@@ -26,3 +26,63 @@ export function formatJson(text) {
   const value = parseJson(text);
   return value === undefined ? text : JSON.stringify(value, null, 2);
 }
+
+const BLANKS = /[ \t\n\r]*/y;
+const SCALAR = /true|false|null|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
+const STRING_PIECE = /[^"\\\u0000-\u001f]+|\\["\\/bfnrt]|\\u[\da-fA-F]{4}/y;
+
+/**
+ * Finds where a text stops being JSON (RFC 8259). The messages of browsers differ, and many have no position.
+ *
+ * @param {string} text
+ * @returns {{ at: number, expected: string } | null} Null if it is JSON.
+ */
+export function findJsonError(text) {
+  let at = 0;
+  const match = (/** @type {RegExp} */ pattern) => {
+    pattern.lastIndex = at;
+    return pattern.test(text) && ((at = pattern.lastIndex), true);
+  };
+  const take = (/** @type {string} */ mark) => match(BLANKS) && text[at] === mark && ++at > 0;
+  const finishString = () => {
+    while (match(STRING_PIECE));
+    return text[at] === '"' && ++at > 0;
+  };
+  const inString = () => ({ at, expected: text[at] === '\\' ? 'a valid escape' : 'a closing quote' });
+
+  /** @type {string[]} The brackets that close the open objects and arrays. */
+  const open = [];
+  for (;;) {
+    if (open.at(-1) === '}') {
+      if (!take('"')) {
+        return { at, expected: 'a name in double quotes' };
+      } else if (!finishString()) {
+        return inString();
+      } else if (!take(':')) {
+        return { at, expected: 'a colon' };
+      }
+    }
+
+    const closer = (take('{') && '}') || (take('[') && ']');
+    if (closer && !take(closer)) {
+      open.push(closer);
+      continue;
+    } else if (!closer && take('"')) {
+      if (!finishString()) {
+        return inString();
+      }
+    } else if (!closer && !match(SCALAR)) {
+      return { at, expected: 'a value' };
+    }
+
+    while (open.length && take(open[open.length - 1])) {
+      open.pop();
+    }
+
+    if (!open.length) {
+      return match(BLANKS) && at === text.length ? null : { at, expected: 'the end of the text' };
+    } else if (!take(',')) {
+      return { at, expected: `a comma or ${open.at(-1)}` };
+    }
+  }
+}

@@ -3,6 +3,7 @@ import { endOfPrefix, fromBase64, toBytes, toHexId, toText } from './bytes.js';
 
 /**
  * @typedef {object} Lease
+ * @property {string} ID Decimal, as in the API.
  * @property {string} id Hexadecimal.
  * @property {number} left Seconds, when it was read; negative if it has ended or cannot be read.
  * @property {number} granted Seconds.
@@ -64,6 +65,7 @@ export class LeaseReader {
     const keys = (found.keys ?? []).map(fromBase64);
     const contending = keys.map((key) => toText(key) ?? '').filter((key) => key.endsWith(`/${id}`));
     this.known.set(ID, {
+      ID,
       id,
       left: Number(found.TTL ?? 0),
       granted: Number(found.grantedTTL ?? 0),

@@ -32,8 +32,9 @@ export function ask(title, content) {
   return new Promise((resolve) => {
     /** @type {T | null} */
     let result = null;
-    const heading = h('h2', { id: 'dialog-title' }, title);
-    const dialog = h('dialog', { 'aria-labelledby': 'dialog-title', onclose: () => (dialog.remove(), resolve(result)) });
+    const id = `dialog-title-${document.querySelectorAll('dialog').length}`;
+    const heading = h('h2', { id }, title);
+    const dialog = h('dialog', { 'aria-labelledby': id, onclose: () => (dialog.remove(), resolve(result)) });
     fill(
       dialog,
       heading,

@@ -45,7 +45,13 @@ export async function readPermissions(signal) {
       }));
     }),
   );
-  return { users, roles, permissions: permissions.flat() };
+  /** @type {Permission[]} */
+  const all = permissions.flat();
+
+  // Limits and pauses are stored as roles, and are shown elsewhere.
+  const isOrdinary = (/** @type {string} */ role) =>
+    !/^quorate-(limit|pause):/.test(role) || all.some((each) => each.role === role);
+  return { users, roles: roles.filter(isOrdinary), permissions: all };
 }
 
 /**
@@ -59,6 +65,9 @@ export function covers({ key: from, end }, key) {
 
   return compare(key, from) >= 0 && ((end.length === 1 && end[0] === 0) || compare(key, end) < 0);
 }
+
+/** @param {Permission} permission */
+export const verbsOf = ({ reads, writes }) => [reads && 'read', writes && 'write'].filter(Boolean).join(' and ');
 
 /** @param {Permission} permission */
 export function nameOf({ key, end }) {

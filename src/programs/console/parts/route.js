@@ -35,3 +35,8 @@ export function link(view, parameters = {}) {
 export function go(view, parameters = {}) {
   location.hash = link(view, parameters);
 }
+
+/** Reads and shows the current page again. */
+export function redraw() {
+  dispatchEvent(new HashChangeEvent('hashchange'));
+}

@@ -4,11 +4,13 @@ import { drawCalls } from '../parts/calls.js';
 import { told } from '../parts/command.js';
 import { facts, fill, h, repeat } from '../parts/dom.js';
 import { drawEditor, reopen } from '../parts/editor.js';
+import { giveTimeToLive, makePermanent, revoke } from '../parts/expiry.js';
 import { exportButton } from '../parts/export.js';
 import { folderOf } from '../parts/folders.js';
 import { isReadOnly } from '../parts/mode.js';
 import { confirm, notify } from '../parts/notice.js';
 import { drawPast } from '../parts/past.js';
+import { moveButtons } from '../parts/rename.js';
 import { link } from '../parts/route.js';
 import { duration, marks, timeOf } from '../parts/times.js';
 import { trail } from '../parts/trail.js';
@@ -69,7 +71,7 @@ export async function view(frame, parameters, signal) {
   } else {
     fill(
       now,
-      h('div', { class: 'facts' }, about(pair, known, signal), !isReadOnly && !revision && buttons(now, key, pair)),
+      h('div', { class: 'facts' }, about(pair, known, signal), !isReadOnly && !revision && buttons(now, key, pair, separator)),
       pair && valueView(pair.value),
     );
   }
@@ -148,11 +150,19 @@ function about(pair, known, signal) {
  * @param {HTMLElement} place
  * @param {Uint8Array} key
  * @param {KeyValue | null} pair
+ * @param {string} separator
  */
-function buttons(place, key, pair) {
+function buttons(place, key, pair, separator) {
   return h(
     'div',
     { class: 'buttons' },
+    pair && moveButtons(key, { isFolder: false, separator }),
+    pair && h('button', { onclick: () => giveTimeToLive(pair) }, 'Time to live…'),
+    pair &&
+      pair.lease !== '0' && [
+        h('button', { onclick: () => makePermanent(pair) }, 'Make permanent…'),
+        h('button', { onclick: () => revoke(pair.lease) }, 'Revoke its lease…'),
+      ],
     pair && h('button', { onclick: () => remove(key, pair) }, 'Delete'),
     h('button', { class: 'main', onclick: () => drawEditor(place, key, pair) }, pair ? 'Edit' : 'Create'),
   );

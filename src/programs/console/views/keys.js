@@ -1,31 +1,39 @@
 import { call, range } from '../parts/api.js';
-import { endOfPrefix, fromParameter, show, toBase64, toBytes, toParameter } from '../parts/bytes.js';
+import { counted, endOfPrefix, fromParameter, show, toBase64, toBytes, toParameter } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
 import { fill, h, whenSeen } from '../parts/dom.js';
 import { exportButton } from '../parts/export.js';
 import { faultView } from '../parts/fault.js';
 import { flat, PAGE, tree } from '../parts/folders.js';
+import { askForm, keyField } from '../parts/form.js';
 import { isReadOnly } from '../parts/mode.js';
-import { ask, confirm, notify } from '../parts/notice.js';
-import { go, link } from '../parts/route.js';
+import { confirm, notify } from '../parts/notice.js';
+import { PreviewReader, previewSwitch } from '../parts/previews.js';
+import { moveButtons } from '../parts/rename.js';
+import { go, link, redraw } from '../parts/route.js';
+import { searchNames, searchValues } from '../parts/search.js';
 import { trail } from '../parts/trail.js';
 
-/** @typedef {import('../parts/folders.js').Entry} Entry */
-
-/** Keys that are read at a time to look for a part of their names. */
-const FILTERED_PAGE = 5000;
+/**
+ * @typedef {import('../parts/search.js').Match} Match
+ * @typedef {{ prefix: string, separator: string, flat: boolean, filter: string, values: boolean }} State As the address has it.
+ */
 
 /** @type {import('../main.js').View} */
 export async function view(page, parameters, signal) {
   const prefix = fromParameter(parameters.get('prefix') ?? '');
   const separator = parameters.get('separator') || '/';
-  const isFlat = parameters.get('flat') === '1';
-  const filter = parameters.get('filter') ?? '';
-  const state = { prefix: toParameter(prefix), separator: separator === '/' ? '' : separator, flat: isFlat, filter };
+  const state = {
+    prefix: toParameter(prefix),
+    separator: separator === '/' ? '' : separator,
+    flat: parameters.get('flat') === '1',
+    filter: parameters.get('filter') ?? '',
+    values: parameters.get('values') === '1',
+  };
 
   const total = h('span', { class: 'summary' });
-  const list = h('ul', { class: 'keys' });
-  const end = h('div', { class: 'end', role: 'status' });
+  const bar = h('progress', { 'aria-label': 'Keys searched' });
+  const listing = h('div');
   fill(
     page,
     h(
@@ -36,7 +44,9 @@ export async function view(page, parameters, signal) {
       h('a', { class: 'button', href: link('watch', { prefix: state.prefix }) }, 'Watch'),
       h('a', { class: 'button', href: link('changes', { prefix: state.prefix }) }, 'Changes'),
       exportButton('Export', prefix, signal),
-      !isReadOnly && h('button', { onclick: () => removeAll(prefix) }, 'Delete all'),
+      !isReadOnly && h('a', { class: 'button', href: link('import', { prefix: state.prefix }) }, 'Import'),
+      !isReadOnly && prefix.length > 0 && moveButtons(prefix, { isFolder: true, separator }),
+      !isReadOnly && h('button', { onclick: () => removeAll(prefix, state.filter) }, 'Delete all'),
       !isReadOnly && h('button', { class: 'main', onclick: () => create(prefix) }, 'New key'),
     ),
     controls(state),
@@ -47,17 +57,60 @@ export async function view(page, parameters, signal) {
         h('a', { href: link('keys', { ...state, prefix: '' }) }, 'all keys'),
         ...trail(prefix, separator, state),
       ),
-    list,
-    end,
+    listing,
   );
 
-  const entries =
-    isFlat || filter ? flat(prefix, filter ? FILTERED_PAGE : PAGE, signal) : tree(prefix, toBytes(separator), signal);
-  const wanted = filter.toLowerCase();
+  told('get', '--prefix', ...(state.filter && state.values ? [] : ['--keys-only']), prefix);
+  const counting = range(prefix, { end: endOfPrefix(prefix), countOnly: true, signal }).then(
+    ({ count }) => ((bar.max = count || 1), fill(total, counted(count, 'key'))),
+    () => {}, // The list says why.
+  );
+  await Promise.all([drawList(listing, prefix, state, bar, signal), counting]);
+}
+
+/**
+ * @param {Uint8Array} prefix
+ * @param {State} state
+ * @param {AbortSignal} signal
+ * @returns {() => Promise<{ matches: Match[], looked: number, isLast: boolean }>} Reads the next page.
+ */
+function pagesOf(prefix, state, signal) {
+  if (state.filter) {
+    const search = (state.values ? searchValues : searchNames)(prefix, state.filter, signal);
+    return () => search.next().then(({ value, done }) => ({ ...(value ?? { matches: [], looked: 0 }), isLast: done ?? false }));
+  }
+
+  const entries = state.flat ? flat(prefix, PAGE, signal) : tree(prefix, toBytes(state.separator || '/'), signal);
+  return () => entries.next().then(({ value, done }) => ({ matches: value ?? [], looked: 0, isLast: done ?? false }));
+}
+
+/**
+ * Reads pages while the end of the list is in view, unless the user has stopped the search.
+ *
+ * @param {HTMLElement} place
+ * @param {Uint8Array} prefix
+ * @param {State} state
+ * @param {HTMLProgressElement} bar Its maximum is the number of keys.
+ * @param {AbortSignal} signal
+ */
+async function drawList(place, prefix, state, bar, signal) {
+  const { filter } = state;
+  const nextPage = pagesOf(prefix, state, signal);
+  const previews = new PreviewReader(signal);
+  const list = h('ul', { class: 'keys' });
+  const end = h('div', { class: 'end', role: 'status' });
+  const found = h('span');
+  const toggle = h('button', { onclick: () => ((isStopped = !isStopped), drawProgress(), load()) });
   let looked = 0;
-  let isLoading = false;
-  let isDone = false;
-  const isNearEnd = () => end.getBoundingClientRect().top < innerHeight + 400;
+  let [isLoading, isDone, isStopped] = [false, false, false];
+  const drawProgress = () => {
+    const rest = isStopped ? '. The search is stopped.' : ' so far. The search goes on while the end of the list is in view.';
+    const numbers = `${list.children.length.toLocaleString('en')} of ${looked.toLocaleString('en')}`;
+    fill(found, `${numbers} keys have “${filter}”`, !isDone && rest);
+    fill(toggle, isStopped ? 'Continue' : 'Stop');
+    bar.value = looked;
+    bar.hidden = toggle.hidden = isDone;
+  };
   const load = async () => {
     if (isLoading || isDone) {
       return;
@@ -65,82 +118,92 @@ export async function view(page, parameters, signal) {
 
     isLoading = true;
     try {
-      while (!isDone && !signal.aborted && isNearEnd()) {
-        const next = await entries.next();
-        isDone = next.done ?? false;
-        const found = next.value ?? [];
-        looked += found.length;
-        const shown = found.filter((entry) => !wanted || show(entry.key).toLowerCase().includes(wanted));
-        list.append(...shown.map((entry) => row(entry, prefix, state, signal)));
-        fill(end, wanted ? `${list.children.length} of ${looked} keys have “${filter}”` : '', isDone ? '' : ' …');
-      }
-    } catch (error) {
-      isDone = true;
-      if (!signal.aborted) {
-        fill(end, faultView(/** @type {Error} */ (error)));
+      while (!isDone && !isStopped && !signal.aborted && end.getBoundingClientRect().top < innerHeight + 400) {
+        const next = await nextPage();
+        isDone = next.isLast;
+        looked += next.looked;
+        list.append(...next.matches.map((match) => row(match, prefix, state, previews, signal)));
+        drawProgress();
       }
 
-      return;
+      const whenNone = filter ? `No key here has “${filter}”.` : 'There are no keys here.';
+      fill(end, !isDone && '…', isDone && !list.children.length && whenNone);
+    } catch (error) {
+      isDone = true;
+      drawProgress();
+      if (!signal.aborted) {
+        (filter ? list : end).before(faultView(/** @type {Error} */ (error)));
+        fill(end);
+      }
     } finally {
       isLoading = false;
     }
-
-    if (isDone && !list.children.length) {
-      fill(end, wanted ? `No key here has “${filter}”.` : 'There are no keys here.');
-    }
   };
+  drawProgress();
+  fill(place, filter && h('div', { class: 'progress' }, toggle, bar, found), list, end);
   whenSeen(end, load, signal);
-  told('get', '--prefix', '--keys-only', prefix);
-  const counted = range(prefix, { end: endOfPrefix(prefix), countOnly: true, signal }).then(
-    ({ count }) => fill(total, `${count.toLocaleString('en')} ${count === 1 ? 'key' : 'keys'}`),
-    () => {}, // The list says why.
-  );
-  await Promise.all([load(), counted]);
+  await load();
 }
 
-/** @param {Record<string, any>} state */
+/** @param {State} state */
 function controls(state) {
   const prefix = h('input', { name: 'prefix', value: state.prefix, placeholder: 'all', spellcheck: false });
   const filter = h('input', { name: 'filter', value: state.filter, placeholder: 'part of a key', spellcheck: false });
+  const values = h('input', { type: 'checkbox', checked: state.values, onchange: () => filter.value && form.requestSubmit() });
   const separator = h('input', { name: 'separator', value: state.separator || '/', size: 2, maxlength: 8, spellcheck: false });
   const submit = (/** @type {Event} */ event) => {
     event.preventDefault();
+    const before = location.hash;
     go('keys', {
       ...state,
       prefix: prefix.value,
       filter: filter.value,
+      values: values.checked,
       separator: separator.value === '/' ? '' : separator.value,
     });
+    if (location.hash === before) {
+      redraw();
+    }
   };
-  return h(
+  const form = h(
     'form',
     { class: 'controls', onsubmit: submit },
     h('label', {}, 'Prefix', prefix),
     h('label', {}, 'Filter', filter),
+    h('label', { class: 'check' }, values, 'Search values too'),
     !state.flat && h('label', {}, 'Separator', separator),
     h('button', {}, 'Show'),
     h('a', { class: 'button', href: link('keys', { ...state, flat: !state.flat }) }, state.flat ? 'As a tree' : 'As a list'),
+    previewSwitch(() => (document.querySelector('.keys')?.remove(), redraw())),
   );
+  return form;
 }
 
 /**
- * @param {Entry} entry
+ * @param {Match} match
  * @param {Uint8Array} prefix
- * @param {Record<string, any>} state
+ * @param {State} state
+ * @param {PreviewReader} previews
  * @param {AbortSignal} signal
  */
-function row({ key, pair }, prefix, state, signal) {
+function row({ key, pair, preview }, prefix, state, previews, signal) {
   const name = h('bdi', {}, state.flat || state.filter ? show(key) : show(key.slice(prefix.length)) || show(key));
   if (pair) {
     const about = `revision ${pair.modified}, version ${pair.version}${pair.lease === '0' ? '' : ', leased'}`;
     const target = link('key', { key: toParameter(key), separator: state.separator });
-    return h('li', {}, h('a', { href: target }, name), h('span', { class: 'about' }, about));
+    const value = h('bdi', { class: 'preview' }, preview);
+    const item = h('li', {}, h('a', { href: target }, name), value, h('span', { class: 'about' }, about));
+    if (preview === undefined) {
+      previews.add(item, key, value);
+    }
+
+    return item;
   }
 
   const about = h('span', { class: 'about' }, '…');
   const count = async () => {
     const found = await range(key, { end: endOfPrefix(key), countOnly: true, signal }).catch(() => null);
-    fill(about, found ? `${found.count.toLocaleString('en')} ${found.count === 1 ? 'key' : 'keys'}` : '');
+    fill(about, found ? counted(found.count, 'key') : '');
   };
   const item = h('li', { class: 'folder' }, h('a', { href: link('keys', { ...state, prefix: toParameter(key) }) }, name), about);
   let isCounted = false;
@@ -150,27 +213,18 @@ function row({ key, pair }, prefix, state, signal) {
 
 /** @param {Uint8Array} prefix */
 async function create(prefix) {
-  const name = h('input', { required: true, value: show(prefix), spellcheck: false, autofocus: true });
-  const key = await ask('New key', (/** @type {(result: string | null) => void} */ close) => [
-    h(
-      'form',
-      { onsubmit: (/** @type {Event} */ event) => (event.preventDefault(), close(name.value)) },
-      h('label', {}, 'Key', name),
-      h(
-        'div',
-        { class: 'buttons' },
-        h('button', { type: 'button', onclick: () => close(null) }, 'Cancel'),
-        h('button', { class: 'main' }, 'Write its value'),
-      ),
-    ),
-  ]);
+  const name = keyField('Key', prefix);
+  const key = await askForm('New key', [name.element], { action: 'Write its value' }, name.read);
   if (key) {
-    go('key', { key: toParameter(toBytes(key)), edit: true });
+    go('key', { key: toParameter(key), edit: true });
   }
 }
 
-/** @param {Uint8Array} prefix */
-async function removeAll(prefix) {
+/**
+ * @param {Uint8Array} prefix
+ * @param {string} filter
+ */
+async function removeAll(prefix, filter) {
   const end = endOfPrefix(prefix);
   const { pairs, count, revision } = await range(prefix, { end, limit: 10, keysOnly: true });
   if (!count) {
@@ -181,6 +235,7 @@ async function removeAll(prefix) {
   const isSure = await confirm(
     `Delete ${count.toLocaleString('en')} ${count === 1 ? 'key' : 'keys'}?`,
     'Delete',
+    filter && h('p', { class: 'fault' }, `These are all keys here, not only those that have “${filter}”.`),
     h('ul', {}, ...pairs.map((pair) => h('li', {}, h('bdi', {}, show(pair.key))))),
     count > pairs.length && h('p', {}, `and ${(count - pairs.length).toLocaleString('en')} more`),
     h('p', {}, `These are the keys at revision ${revision}. If one of them is written meanwhile, nothing is deleted.`),
@@ -206,7 +261,7 @@ async function remove(prefix, end, revision) {
   if (answer.succeeded) {
     told('del', '--prefix', prefix);
     notify(`${Number(answer.responses[0].response_delete_range.deleted ?? 0).toLocaleString('en')} keys were deleted.`);
-    dispatchEvent(new HashChangeEvent('hashchange'));
+    redraw();
   } else {
     notify('Somebody has written to these keys meanwhile. Nothing was deleted: look again.', 'error');
   }

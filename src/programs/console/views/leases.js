@@ -2,7 +2,9 @@ import { preview, show, toHex, toParameter } from '../parts/bytes.js';
 import { notesView } from '../parts/calls.js';
 import { told } from '../parts/command.js';
 import { fill, h, repeat } from '../parts/dom.js';
+import { revoke } from '../parts/expiry.js';
 import { LeaseReader } from '../parts/leases.js';
+import { isReadOnly } from '../parts/mode.js';
 import { link } from '../parts/route.js';
 import { LiveTable } from '../parts/table.js';
 import { duration } from '../parts/times.js';
@@ -56,6 +58,7 @@ export async function view(page, parameters, signal) {
       { title: 'Time left', cell: ({ left }) => duration(left), isNumber: true },
       { title: 'Granted', cell: ({ granted }) => duration(granted), isNumber: true },
       { title: 'Keys', cell: keyLinks, state: ({ keys, keyCount }) => [keyCount, ...keys.map(show)].join('\n') },
+      ...(isReadOnly ? [] : [{ title: 'Actions', cell: revokeButton, state: () => '' }]),
     ],
     ({ id }) => id,
   );
@@ -102,6 +105,9 @@ const placesOf = ({ name, contenders, omitted }) =>
 
 /** @param {Lease} [lease] */
 const timeLeft = (lease) => (lease && lease.left >= 0 ? duration(lease.left) : '');
+
+/** @param {Lease} lease */
+const revokeButton = ({ ID }) => h('button', { onclick: () => revoke(ID) }, 'Revoke…');
 
 /** @param {Lease} lease */
 function keyLinks({ keys, keyCount }) {

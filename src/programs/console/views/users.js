@@ -1,38 +1,121 @@
+import { AccountEditor } from '../parts/accounts.js';
 import { call } from '../parts/api.js';
-import { fromParameter, show, toBytes } from '../parts/bytes.js';
+import { fromParameter, show, showText, toBytes } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
 import { fill, h } from '../parts/dom.js';
-import { covers, nameOf, readPermissions } from '../parts/permissions.js';
+import { faultView } from '../parts/fault.js';
+import { mayAdminister } from '../parts/mode.js';
+import { covers, nameOf, readPermissions, verbsOf } from '../parts/permissions.js';
 import { go } from '../parts/route.js';
 
 /** @typedef {import('../parts/permissions.js').Permission} Permission */
 
+const OFF = 'Authentication is off: every client may do everything. Turn it on with etcdctl auth enable.';
+
 /** @type {import('../main.js').View} */
 export async function view(page, parameters, signal) {
   const isOn = await call('/v3/auth/status', {}, { signal }).catch(() => null);
-  const { users, roles: stored, permissions } = await readPermissions(signal);
-  // Limits are stored as roles, and have a page of their own.
-  const roles = stored.filter((role) => !/^quorate-(limit|pause):/.test(role) || permissions.some((each) => each.role === role));
+  let latest = 0;
+  const draw = async () => {
+    const turn = ++latest;
+    const accounts = await readPermissions(signal);
+    const refresh = () => void draw().catch((error) => fill(page, faultView(error)));
+    const editor = mayAdminister() && new AccountEditor(accounts, !isOn || isOn.enabled === true, refresh);
+    if (turn === latest) {
+      fill(
+        page,
+        h(
+          'div',
+          { class: 'head' },
+          h('h1', {}, 'Users and roles'),
+          h('span', { class: 'summary' }),
+          editor && h('button', { onclick: () => editor.addRole() }, 'Add a role'),
+          editor && h('button', { class: 'main', onclick: () => editor.addUser() }, 'Add a user'),
+        ),
+        isOn && !isOn.enabled && h('p', { class: 'hint' }, OFF),
+        editor && editorTables(editor),
+        overview(accounts, parameters),
+      );
+    }
+  };
+  await draw();
   told('user', 'list');
   told('role', 'list');
-  const user = parameters.get('user') ?? '';
-  const key = parameters.get('key') ?? '';
-  fill(
-    page,
-    h('div', { class: 'head' }, h('h1', {}, 'Users and roles')),
-    isOn && !isOn.enabled && h('p', { class: 'hint' }, 'Authentication is off: every client may do everything.'),
-    users.size === 0 && roles.length === 0 && h('p', {}, 'There are no users and no roles.'),
-    users.size > 0 && question(users, permissions, user, key),
-    users.size > 0 &&
-      matrix(
-        'Users and their roles',
-        'User',
-        roles,
-        [...users].map(([name, held]) => [name, roles.map((role) => (held.includes(role) ? '✓' : ''))]),
-      ),
-    roles.length > 0 && permissionTable(permissions, roles),
-  );
 }
+
+/** @param {AccountEditor} editor */
+function editorTables(editor) {
+  const { users, roles, permissions } = editor.shown;
+  const action = (/** @type {string} */ title, /** @type {() => void} */ onclick) => h('button', { onclick }, title);
+  const grant = (/** @type {string} */ text, /** @type {string} */ holder, /** @type {() => void} */ onclick) => {
+    const title = `Revoke ${text} from ${showText(holder)}`;
+    return h('span', {}, h('bdi', {}, text), h('button', { class: 'plain', title, 'aria-label': title, onclick }, '×'));
+  };
+  const userRow = (/** @type {[string, string[]]} */ [name, held]) =>
+    accountRow(
+      name,
+      held.map((role) => grant(showText(role), name, () => editor.revokeRole(name, role))),
+      [
+        action('Grant a role', () => editor.grantRole(name)),
+        action('Set password', () => editor.setPassword(name)),
+        action('Delete', () => editor.deleteUser(name)),
+      ],
+    );
+  const roleRow = (/** @type {string} */ role) => {
+    const remove = action('Delete', () => editor.deleteRole(role));
+    const held = permissions.filter((each) => each.role === role);
+    return role === 'root'
+      ? accountRow(role, [h('span', {}, 'everything')], editor.isEnforced ? [] : [remove])
+      : accountRow(
+          role,
+          held.map((each) => grant(`${verbsOf(each)} ${nameOf(each)}`, role, () => editor.revokeKeys(each))),
+          [action('Grant keys', () => editor.grantKeys(role)), remove],
+        );
+  };
+  return [accountTable('Users', 'Roles', [...users].map(userRow)), accountTable('Roles', 'May', roles.map(roleRow))];
+}
+
+/** @type {(name: string, grants: Node[], actions: Node[]) => Node} */
+const accountRow = (name, grants, actions) =>
+  h(
+    'tr',
+    {},
+    h('th', { scope: 'row' }, h('bdi', {}, showText(name))),
+    h('td', {}, h('div', { class: 'grants' }, grants)),
+    h('td', {}, h('div', { class: 'buttons' }, actions)),
+  );
+
+/** @type {(caption: string, grants: string, rows: Node[]) => Node | false} */
+const accountTable = (caption, grants, rows) =>
+  rows.length > 0 &&
+  h(
+    'div',
+    { class: 'table accounts' },
+    h(
+      'table',
+      {},
+      h('caption', {}, caption),
+      h('thead', {}, h('tr', {}, ...['Name', grants, 'Actions'].map((title) => h('th', { scope: 'col' }, title)))),
+      h('tbody', {}, rows),
+    ),
+  );
+
+/**
+ * @param {import('../parts/accounts.js').Accounts} accounts
+ * @param {URLSearchParams} parameters
+ */
+const overview = ({ users, roles, permissions }, parameters) => [
+  users.size === 0 && roles.length === 0 && h('p', {}, 'There are no users and no roles.'),
+  users.size > 0 && question(users, permissions, parameters.get('user') ?? '', parameters.get('key') ?? ''),
+  users.size > 0 &&
+    matrix(
+      'Users and their roles',
+      'User',
+      roles,
+      [...users].map(([name, held]) => [name, roles.map((role) => (held.includes(role) ? '✓' : ''))]),
+    ),
+  roles.length > 0 && permissionTable(permissions, roles),
+];
 
 /**
  * What may this user do with this key?

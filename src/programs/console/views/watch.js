@@ -3,7 +3,7 @@ import { endOfPrefix, fromParameter, show, toBase64, toParameter } from '../part
 import { told } from '../parts/command.js';
 import { fill, h } from '../parts/dom.js';
 import { faultView } from '../parts/fault.js';
-import { summary } from '../parts/protobuf.js';
+import { glance } from '../parts/previews.js';
 import { go, link } from '../parts/route.js';
 import { clock, markAt, marks, timeOf } from '../parts/times.js';
 
@@ -19,9 +19,7 @@ export async function view(page, parameters, signal) {
   const isExact = parameters.get('exact') === '1';
   const filter = (parameters.get('filter') ?? '').toLowerCase();
   const minutes = Number(parameters.get('minutes') ?? 0);
-  // The member's status gives the current revision even to a user who may read only some keys.
-  const [known, { header }] = await Promise.all([marks(signal), call('/v3/maintenance/status', {}, { signal })]);
-  const last = Number(header.revision);
+  const [known, last] = await Promise.all([marks(signal), currentRevision(prefix, signal)]);
   let from = Number(parameters.get('revision') ?? 0);
   let since = '';
   if (minutes && known?.length) {
@@ -88,7 +86,7 @@ export async function view(page, parameters, signal) {
           h('a', { class: 'revision', title: 'Watch from here', href: linkFrom(event.modified) }, event.modified),
           h('span', { class: 'kind' }, event.isDeleted ? 'delete' : event.version === 1 ? 'create' : 'put'),
           h('a', { href: link('key', { key: toParameter(event.key) }) }, h('bdi', {}, show(event.key))),
-          h('bdi', { class: 'preview' }, event.isDeleted ? '' : summary(event.value, 200)),
+          h('bdi', { class: 'preview' }, event.isDeleted ? '' : glance(event.key, event.value, 200)),
         ),
       );
     list.prepend(...rows.reverse().slice(0, MOST));
@@ -190,4 +188,19 @@ function controls(parameters, last) {
         )
       : h('a', { class: 'button', href: link('watch', { ...back, minutes: 10 }) }, 'The last ten minutes'),
   );
+}
+
+/**
+ * Counts the first watched key. Unlike Go etcd's status, that needs no more rights than the watch, and like the watch, no leader.
+ *
+ * @param {Uint8Array} key
+ * @param {AbortSignal} signal
+ * @returns {Promise<number>} 0 if the user may not read the key; the watch then says so.
+ */
+async function currentRevision(key, signal) {
+  const request = { key: toBase64(key.length ? key : Uint8Array.of(0)), count_only: true, serializable: true };
+  const { header } = await call('/v3/kv/range', request, { signal }).catch((error) =>
+    error.code === 7 ? {} : Promise.reject(error),
+  );
+  return Number(header?.revision ?? 0);
 }

@@ -45,6 +45,14 @@ public sealed class ConsoleTests
 
     [Fact]
     [Interop]
+    public Task Daily_work_on_keys_leases_and_users_succeeds_in_the_console_of_a_member() => WorkAsync(Programs.Etcd, "member");
+
+    [Fact]
+    [Interop]
+    public Task Daily_work_on_keys_leases_and_users_succeeds_with_Go_etcd() => WorkAsync(GoEtcd.Newest.Etcd, "etcdctl");
+
+    [Fact]
+    [Interop]
     public async Task The_web_console_is_subject_to_the_permissions_of_the_logged_in_user()
     {
         await ConsoleBrowser.RequireAsync();
@@ -98,7 +106,7 @@ public sealed class ConsoleTests
             });
         }
 
-        await RunAsync(cluster, $"many {count}", "whichCluster", "exported", "manyLeases");
+        await RunAsync(cluster, $"many {count}", "searchMany 10000", "tooLargeToMove", "whichCluster", "exported", "manyLeases");
     }
 
     [Fact]
@@ -137,7 +145,7 @@ public sealed class ConsoleTests
         }
 
         await RunAsync(cluster, $"readOnly {client} secret", $"certificateUser {string.Join(' ', options)}",
-            $"pastTheHost {client} secret {cluster.Members[1].Host.ClientUrl}");
+            $"ownCertificate {string.Join(' ', options)}", $"pastTheHost {client} secret {cluster.Members[1].Host.ClientUrl}");
         Directory.Delete(directory, recursive: true);
     }
 
@@ -161,6 +169,15 @@ public sealed class ConsoleTests
         await using TestCluster cluster =
             await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd], $"--advertise-client-urls={shared}");
         await RunAsync(cluster, "tunnel", $"sharedUrl {shared} {cluster.Members[1].Host.ClientUrl}");
+    }
+
+    private static async Task WorkAsync(string program, string host)
+    {
+        await ConsoleBrowser.RequireAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync([program], "--bcrypt-cost=4", "--max-txn-ops=40");
+        await RunAsync(cluster, $"enableAuthentication {host}", "previews", "largeValues", "search", "brokenJson", "newBinaryKey",
+            "moveKey", "moveFolder", "moveLargeFolder", "importFile", "timeToLive", "revokeLease", "accounts", "ownAccess",
+            "readOnlyWork");
     }
 
     private static async Task PutAsync(Connection connection, string key, byte[] value) => await connection.Kv.PutAsync(

@@ -7,10 +7,14 @@ import * as incidents from './consoleIncidents.mjs';
 import * as keys from './consoleKeys.mjs';
 import * as maintenance from './consoleMaintenance.mjs';
 import * as members from './consoleMembers.mjs';
+import * as moves from './consoleMoves.mjs';
 import * as pages from './consolePages.mjs';
 import * as reach from './consoleReach.mjs';
+import * as rights from './consoleRights.mjs';
 import * as tree from './consoleTree.mjs';
 import * as undo from './consoleUndo.mjs';
+import * as values from './consoleValues.mjs';
+import { enableAuthentication } from './consoleWork.mjs';
 
 const scenarios = {
   ...access,
@@ -19,10 +23,14 @@ const scenarios = {
   ...keys,
   ...maintenance,
   ...members,
+  ...moves,
   ...pages,
   ...reach,
+  ...rights,
   ...tree,
   ...undo,
+  ...values,
+  enableAuthentication,
 };
 for (const [name, ...rest] of process.argv.slice(6).map((words) => words.split(' '))) {
   await finish(name, () => scenarios[name](...rest));

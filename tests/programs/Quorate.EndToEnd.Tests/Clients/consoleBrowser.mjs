@@ -108,9 +108,16 @@ export async function logIn(page, name, password) {
   await button(page.getByRole('dialog'), 'Log in').click();
 }
 
+const headers = {};
+
+/** Makes all later calls of the JSON gateway as this user. */
+export async function actAs(name, password) {
+  headers.authorization = (await call('/v3/auth/authenticate', { name, password })).token;
+}
+
 /** Calls the JSON gateway directly, without the browser. */
 export async function call(path, request, signal) {
-  const response = await fetch(base + path, { method: 'POST', body: JSON.stringify(request), signal });
+  const response = await fetch(base + path, { method: 'POST', headers, body: JSON.stringify(request), signal });
   const answer = await response.json();
   if (!response.ok) {
     throw new Error(`${path}: ${answer.message}`);

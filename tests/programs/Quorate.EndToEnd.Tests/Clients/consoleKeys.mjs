@@ -230,7 +230,7 @@ export async function keyboard() {
   await page.getByRole('dialog').waitFor();
   await page.keyboard.type('/typed');
   await page.keyboard.press('Enter');
-  await page.getByLabel('Value').waitFor();
+  await page.getByRole('textbox', { name: 'Value' }).waitFor();
   await page.keyboard.type('without a mouse');
   await focus('Save');
   await page.keyboard.press('Enter');
@@ -295,7 +295,8 @@ export async function many(count) {
   await put('/next', '');
   const page = await open('members');
   let reads = 0;
-  page.on('request', (request) => (reads += request.url().endsWith('/v3/kv/range') ? 1 : 0));
+  const isListing = (request) => request.url().endsWith('/v3/kv/range') && request.postDataJSON().range_end;
+  page.on('request', (request) => (reads += isListing(request) ? 1 : 0));
   await page.getByRole('link', { name: 'Keys' }).click();
   await page.getByRole('link', { name: '/next' }).waitFor();
   await page.locator('.folder', { hasText: total }).waitFor();

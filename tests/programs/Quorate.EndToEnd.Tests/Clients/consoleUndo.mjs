@@ -56,7 +56,7 @@ export async function undo() {
   await page.getByText('Keys: 0 to create, 0 to update, 202 to delete, 0 to skip.').waitFor();
   await button(page, 'Undo').click();
   await button(page.getByRole('dialog'), 'Undo').click();
-  await page.getByText('Done.').waitFor();
+  await page.getByText('Done.', { exact: true }).waitFor();
   assert.deepEqual(await stored('/shop'), ['/shop/later=5', '/shop/raced=theirs']);
 }
 
@@ -94,7 +94,7 @@ export async function afterCompaction() {
 
   // What was confirmed is written, although the cluster has forgotten it, and nothing else is.
   await button(planned.getByRole('dialog'), 'Undo').click();
-  await planned.getByText('Done.').waitFor();
+  await planned.getByText('Done.', { exact: true }).waitFor();
   assert.deepEqual(await stored('/planned'), [`/planned/key=${large}`, '/planned/unseen=1']);
 
   const page = await open('key?key=/old/key');

@@ -1,0 +1,120 @@
+import { ApiError, call, writeIfUnchanged } from './api.js';
+import { compare, counted, fromBase64, show, toBase64, toHexId } from './bytes.js';
+import { chain, commandOf, remember, told } from './command.js';
+import { fill, h } from './dom.js';
+import { askForm, durationField } from './form.js';
+import { confirm, notify } from './notice.js';
+import { redraw } from './route.js';
+import { clock, duration } from './times.js';
+
+/**
+ * The dialogs that change when keys expire: a time to live for a key, its removal, and the revocation of a lease.
+ *
+ * @typedef {import('./api.js').KeyValue} KeyValue
+ */
+
+const SHOWN_KEYS = 1000;
+const PERMISSION_DENIED = 7;
+
+/** @param {KeyValue} seen */
+export async function giveTimeToLive(seen) {
+  const when = h('p', { role: 'status' });
+  const field = durationField({ autofocus: true });
+  field.element.oninput = () =>
+    fill(when, field.seconds() > 0 && `The key will be deleted in ${duration(field.seconds())}, at ${end(field.seconds())}.`);
+  const fields = [
+    h('p', {}, h('bdi', {}, show(seen.key))),
+    seen.lease !== '0' && h('p', {}, `It leaves the lease ${toHexId(seen.lease)}, which a program may be keeping alive.`),
+    field.element,
+    when,
+  ];
+  await askForm('Delete this key after some time?', fields, { action: 'Let it expire', isDangerous: true }, async () => {
+    const { ID, TTL } = await call('/v3/lease/grant', { TTL: String(field.seconds()) });
+
+    // Revoking the lease would delete the key if the put was applied after all. After any doubt, it is left to expire.
+    const discard = () => call('/v3/lease/revoke', { ID }).catch(() => {});
+    const { done, now } = await attach(seen, ID).catch(async (error) => {
+      await (error instanceof ApiError && error.code === PERMISSION_DENIED && discard());
+      throw error;
+    });
+    if (done || now?.lease === ID) {
+      const grant = commandOf(['lease', 'grant', TTL], { before: 'read -r _ lease _ < <(', after: ')' });
+      remember(chain([grant, commandOf(['put', '--ignore-value', { flag: 'lease' }, seen.key])]));
+      notify(`The key expires at ${end(Number(TTL))}.`);
+    } else {
+      await discard();
+      notifyChanged();
+    }
+
+    redraw();
+  });
+}
+
+/** @param {KeyValue} seen */
+export async function makePermanent(seen) {
+  const risk = 'If it is a lock or a registration, it will then outlive its program.';
+  if (!(await confirm('Keep this key without a lease?', 'Keep it', h('p', {}, h('bdi', {}, show(seen.key))), h('p', {}, risk)))) {
+    return;
+  }
+
+  if ((await attach(seen, '0')).done) {
+    told('put', '--ignore-value', seen.key);
+    notify('The key no longer expires.');
+  } else {
+    notifyChanged();
+  }
+
+  redraw();
+}
+
+/** @param {number} seconds From now. */
+const end = (seconds) => clock(Date.now() / 1000 + seconds);
+
+/** @type {(seen: KeyValue, lease: string) => ReturnType<typeof writeIfUnchanged>} */
+const attach = ({ key, modified }, lease) =>
+  writeIfUnchanged(key, modified, { request_put: { key: toBase64(key), ignore_value: true, lease } });
+
+const notifyChanged = () => notify('Somebody has written to the key meanwhile. Nothing was changed: look again.', 'error');
+
+/**
+ * Shows the keys of a lease, and revokes it if the user agrees. The API has no conditional revocation, so the keys are read again
+ * just before it.
+ *
+ * @param {string} ID Decimal.
+ */
+export async function revoke(ID) {
+  const id = toHexId(ID);
+  const shown = await readKeys(ID);
+  const isSure = await confirm(
+    `Revoke the lease ${id}?`,
+    shown.length ? `Revoke and delete ${counted(shown.length, 'key')}` : 'Revoke',
+    h('ul', { class: 'plan', tabindex: 0 }, ...shown.slice(0, SHOWN_KEYS).map((key) => h('li', {}, h('bdi', {}, show(key))))),
+    shown.length > SHOWN_KEYS && h('p', {}, `and ${counted(shown.length - SHOWN_KEYS, 'further key')}`),
+    h('p', {}, shown.length ? 'These keys are deleted with it.' : 'It has no keys.'),
+    h('p', {}, 'A program that holds the lease loses its locks and registrations, and may not notice that at once.'),
+  );
+  if (!isSure) {
+    return;
+  }
+
+  const now = await readKeys(ID);
+  if (now.length === shown.length && now.every((key, index) => compare(key, shown[index]) === 0)) {
+    await call('/v3/lease/revoke', { ID });
+    told('lease', 'revoke', id);
+    notify(`The lease was revoked, with ${counted(now.length, 'key')}.`);
+  } else {
+    notify('The lease has other keys now. It was not revoked: look again.', 'error');
+  }
+
+  redraw();
+}
+
+/** @type {(ID: string) => Promise<Uint8Array[]>} In their order. */
+async function readKeys(ID) {
+  const { keys = [], TTL = '0' } = await call('/v3/lease/timetolive', { ID, keys: true });
+  if (Number(TTL) < 0) {
+    throw new ApiError('The lease has already ended.', 5);
+  }
+
+  return keys.map(fromBase64).sort(compare);
+}

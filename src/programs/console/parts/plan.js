@@ -1,0 +1,214 @@
+import { backend } from './api.js';
+import { fromBase64, show, toBase64, toHexId, toParameter } from './bytes.js';
+import { diffView } from './diff.js';
+import { fill, h, whenSeen } from './dom.js';
+import { faultView } from './fault.js';
+import { isReadOnly } from './mode.js';
+import { confirm } from './notice.js';
+import { glance } from './previews.js';
+import { link } from './route.js';
+import { toLines } from './values.js';
+
+/**
+ * The plan of an undo or an import. The host plans and writes with the code of the commands, and the page keeps the steps in
+ * between. Bytes are base64.
+ *
+ * @typedef {{ value: string, lease: string, created: string, modified: string }} Pair
+ * @typedef {{ key: string, action: string, reason: string, now?: Pair, then?: Pair }} Step A skipped step has a reason.
+ * @typedef {{ before: number, after: number, written: number, skipped: Step[] }} Outcome With the revisions around the writes.
+ * @typedef {{ steps: Step[], obstacles: string[] }} Plan
+ *
+ * @typedef {object} Job
+ * @property {string} title
+ * @property {string} action The text of the button that writes the plan.
+ * @property {Uint8Array} prefix
+ * @property {string[]} notes They are shown above the plan.
+ * @property {string} whenEmpty
+ * @property {string} afterFailure
+ * @property {() => Promise<string>} [grantLease] Returns the ID that replaces NEW_LEASE.
+ * @property {(isWriting: boolean) => void} [onWriting]
+ */
+
+/** Stands for a lease that is granted only when the plan is written. */
+export const NEW_LEASE = 'new';
+
+const MOST_STEPS = 100_000;
+const MOST_BYTES = 100e6;
+
+/** The size of a request to write. */
+const BATCH_STEPS = 128;
+const BATCH_BYTES = 500e3;
+
+/**
+ * @param {Plan} plan
+ * @param {Job} job
+ * @param {AbortSignal} signal
+ */
+export function planView({ steps, obstacles }, job, signal) {
+  const writes = steps.filter((step) => step.action !== 'skip');
+  const count = (/** @type {string} */ kind) => `${steps.filter((step) => step.action === kind).length} to ${kind}`;
+  const counts = `Keys: ${['create', 'update', 'delete', 'skip'].map(count).join(', ')}.`;
+  const leased = writes.filter((step) => leaseText(step)).length;
+  const leases = leased > 0 && `Keys with a lease: ${leased}. They may be locks or registrations of running programs.`;
+  const onclick = async () => {
+    const promise = 'A key that somebody has changed since this plan is skipped.';
+    if (await confirm(`${job.title}?`, job.action, ...[counts, leases, promise].map((text) => h('p', {}, text)))) {
+      job.onWriting?.(true);
+      drawSteps(list, await write(writes, job, state, signal), signal);
+      job.onWriting?.(false);
+    }
+  };
+  const state = h(
+    'div',
+    { role: 'status' },
+    job.notes.map((text) => h('p', { class: 'hint' }, text)),
+    h('p', {}, steps.length ? counts : job.whenEmpty),
+    leases && h('p', {}, leases),
+    obstacles.map((text) => h('p', { class: 'lines' }, text)),
+    writes.length > 0 && !obstacles.length && !isReadOnly && h('p', {}, h('button', { class: 'danger', onclick }, job.action)),
+  );
+  const list = h('div');
+  drawSteps(list, steps, signal);
+  return h('div', {}, state, list);
+}
+
+/**
+ * @param {Step[]} writes
+ * @param {Job} job
+ * @param {HTMLElement} state Shows the progress and the outcome.
+ * @param {AbortSignal} signal
+ * @returns {Promise<Step[]>} The steps that were skipped.
+ */
+async function write(writes, { action, prefix, afterFailure, grantLease }, state, signal) {
+  const progress = h('p', {}, 'Writing…');
+  fill(state, progress);
+  let [written, before] = [0, 0];
+  /** @type {Step[]} */
+  const skipped = [];
+  const onProgress = (/** @type {Outcome} */ outcome) => {
+    skipped.push(...outcome.skipped);
+    if (outcome.written) {
+      before ||= outcome.before;
+      written += outcome.written;
+      const href = link('undo', { prefix: toParameter(prefix), revision: before, until: outcome.after });
+      const reverse = h('a', { href }, `Undo this ${action.toLowerCase()}`);
+      fill(progress, `Keys written: ${written} of ${writes.length}. `, reverse);
+    }
+  };
+  try {
+    let lease = '';
+    for (const batch of batchesOf(writes)) {
+      for (const { then } of batch) {
+        if (then?.lease === NEW_LEASE && grantLease) {
+          then.lease = lease ||= await grantLease();
+        }
+      }
+
+      await backend('undo/write', { prefix: toBase64(prefix), steps: batch }, { signal, onProgress });
+    }
+
+    state.append(h('p', {}, skipped.length ? 'Done, except for these keys:' : 'Done.'));
+  } catch (error) {
+    state.append(faultView(/** @type {Error} */ (error)), h('p', {}, afterFailure));
+  }
+
+  if (!written) {
+    fill(progress, skipped.length === writes.length && 'No key was written.');
+  }
+
+  return skipped;
+}
+
+const sizeOf = (/** @type {Step} */ { key, now, then }) =>
+  0.75 * (key.length + (now?.value.length ?? 0) + (then?.value.length ?? 0));
+
+/**
+ * @param {string} route
+ * @param {object} request
+ * @param {AbortSignal} signal
+ * @returns {Promise<Plan & Record<string, any>>} With the rest of the route's result.
+ */
+export async function readPlan(route, request, signal) {
+  /** @type {Step[]} */
+  const steps = [];
+  const full = new AbortController();
+  let bytes = 0;
+  const onProgress = (/** @type {{ steps: Step[] }} */ more) => {
+    steps.push(...more.steps);
+    bytes = more.steps.reduce((sum, step) => sum + sizeOf(step), bytes);
+    if (steps.length > MOST_STEPS || bytes > MOST_BYTES) {
+      full.abort(new Error('This plan is too large for a browser. Use the command at the bottom of the page.'));
+    }
+  };
+  const result = await backend(route, request, { signal: AbortSignal.any([signal, full.signal]), onProgress });
+  return { ...result, steps };
+}
+
+/**
+ * Deletions come first, to stay within limits of keys. The other keys follow in the order in which they were created.
+ *
+ * @param {Step[]} steps
+ */
+function batchesOf(steps) {
+  /** @type {Step[][]} */
+  const batches = [];
+  let bytes = Infinity;
+  for (const whole of steps.toSorted((left, right) => Number(left.then?.created ?? -1) - Number(right.then?.created ?? -1))) {
+    const step = { ...whole, now: whole.now && { ...whole.now, value: '' } };
+    if (bytes + sizeOf(step) > BATCH_BYTES || batches.at(-1)?.length === BATCH_STEPS) {
+      batches.push([]);
+      bytes = 0;
+    }
+
+    batches.at(-1)?.push(step);
+    bytes += sizeOf(step);
+  }
+
+  return batches;
+}
+
+/** @param {Step} step */
+function leaseText({ now, then }) {
+  const nameOf = (/** @type {string} */ id) => ({ 0: 'no lease', [NEW_LEASE]: 'a new lease' })[id] ?? `lease ${toHexId(id)}`;
+  const names = [now, then].flatMap((pair) => (pair ? [nameOf(pair.lease)] : []));
+  return names.every((name) => name === 'no lease') ? '' : [...new Set(names)].join(' → ');
+}
+
+/**
+ * @param {HTMLElement} place
+ * @param {Step[]} steps
+ * @param {AbortSignal} signal
+ */
+function drawSteps(place, steps, signal) {
+  const [list, end] = [h('ol', { class: 'events' }), h('div')];
+  const more = () => list.append(...steps.slice(list.children.length, list.children.length + 200).map(row));
+  more();
+  fill(place, list, end);
+  whenSeen(end, more, signal);
+}
+
+/** @param {Step} step */
+function row(step) {
+  const { action, reason, now, then } = step;
+  const key = fromBase64(step.key);
+  const values = [now, then].flatMap((pair) => (pair ? [fromBase64(pair.value)] : []));
+  const compare = () => button.replaceWith(diffView(toLines(values[0]), toLines(values[1])));
+  const button = h('button', { class: 'plain', onclick: compare }, 'Compare');
+  return h(
+    'li',
+    { class: action === 'delete' && 'deleted' },
+    h('span', { class: 'kind' }, action),
+    h('a', { href: link('key', { key: toParameter(key) }) }, h('bdi', {}, show(key))),
+    h(
+      'bdi',
+      { class: 'preview' },
+      reason ||
+        values
+          .map((value) => glance(key, value, 60))
+          .filter(Boolean)
+          .join(' → '),
+    ),
+    h('span', { class: 'about' }, leaseText(step)),
+    values.length === 2 && button,
+  );
+}
