@@ -1,6 +1,7 @@
 using System.Net;
 using System.Net.NetworkInformation;
 using System.Net.Sockets;
+using System.Runtime.InteropServices;
 using System.Text;
 using Quorate.Http.Http2;
 using Quorate.Http.Listening;
@@ -40,6 +41,24 @@ public sealed class ListeningTests
         }
     }
 
+    /// <summary>The duplicate descriptor stands for the one that a child process has between its fork and its exec.</summary>
+    [Fact]
+    [LinuxOnly]
+    public void A_closed_listener_frees_its_port_while_a_child_process_still_has_its_descriptor()
+    {
+        using var sockets = new BoundSockets(reusesPort: false);
+        sockets.Bind([EtcdUrl.Parse("http://127.0.0.1:0")]);
+        Socket listener = sockets.Borrow(BoundSockets.PlaceOf(EtcdUrl.Parse(sockets.DequeueChosenPorts().Single().Bound)));
+        using var inherited = new Socket(new SafeSocketHandle(dup((int)listener.Handle), ownsHandle: true));
+        Assert.Equal(1, IsListening());
+
+        sockets.Dispose();
+
+        Assert.Equal(0, IsListening());
+
+        int IsListening() => (int)inherited.GetSocketOption(SocketOptionLevel.Socket, SocketOptionName.AcceptConnection)!;
+    }
+
     [Fact]
     public void Zero_and_extreme_values_of_the_max_streams_and_keepalive_flags_are_treated_as_in_etcd()
     {
@@ -52,6 +71,9 @@ public sealed class ListeningTests
         static (int, TimeSpan, TimeSpan) Of(Http2Limits limits) =>
             (limits.MaxStreams, limits.KeepAliveInterval, limits.KeepAliveTimeout);
     }
+
+    [DllImport("libc")]
+    private static extern int dup(int descriptor);
 
     /// <summary>Where sysctl has switched IPv6 off, its sockets can still be created, but no interface has an address.</summary>
     private static bool HasIPv6Loopback() => Socket.OSSupportsIPv6 && NetworkInterface.GetAllNetworkInterfaces()

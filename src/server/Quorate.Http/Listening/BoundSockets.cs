@@ -121,11 +121,33 @@ internal sealed class BoundSockets(bool reusesPort) : IDisposable
         _ => error.Message,
     };
 
+    /// <summary>
+    /// Closes a listening socket, so that its port is free at once. A child process that the program is starting has a copy of
+    /// the descriptor until it executes its own program, and the socket would go on listening until then. On Linux, a shutdown
+    /// ends that for all copies.
+    /// </summary>
+    public static void Close(Socket listener)
+    {
+        try
+        {
+            if (OperatingSystem.IsLinux())
+            {
+                listener.Shutdown(SocketShutdown.Both);
+            }
+        }
+        catch (Exception error) when (error is SocketException or ObjectDisposedException)
+        {
+            // Another server on the same port has closed the socket already.
+        }
+
+        listener.Dispose();
+    }
+
     public void Dispose()
     {
         foreach (Socket socket in _sockets.Values)
         {
-            socket.Dispose();
+            Close(socket);
         }
 
         _sockets.Clear();

@@ -145,7 +145,7 @@ internal sealed class ConnectionAcceptor
             acceptor._stopping.Cancel();
             if (acceptor.OwnsListener)
             {
-                acceptor._listener.Dispose();
+                BoundSockets.Close(acceptor._listener);
             }
 
             return default;

@@ -134,7 +134,7 @@ internal sealed class InterimListeners(EtcdOptions options, HttpListeners listen
     {
         foreach (EndPoint place in urls.Select(BoundSockets.PlaceOf).Distinct())
         {
-            sockets.Detach(place).Dispose();
+            BoundSockets.Close(sockets.Detach(place));
         }
     }
 }
