@@ -469,7 +469,10 @@ public sealed class JoinTests : IDisposable
 
         RpcException error = await Assert.ThrowsAsync<RpcException>(async () => await new KV.KVClient(channel).PutAsync(new()));
 
-        Assert.Equal(StatusCode.Unavailable, error.StatusCode);
+        // If the refusal arrives before .NET has written the request, .NET drops its error code, and gRPC reports Internal.
+        bool isUnsent = error.Status.DebugException
+            is HttpRequestException { InnerException: null, HttpRequestError: HttpRequestError.Unknown };
+        Assert.Equal(isUnsent ? StatusCode.Internal : StatusCode.Unavailable, error.StatusCode);
         await _limit.CancelAsync();
         await Assert.ThrowsAnyAsync<OperationCanceledException>(() => waiting);
     }
