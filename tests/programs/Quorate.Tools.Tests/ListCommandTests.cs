@@ -68,17 +68,33 @@ public sealed class ListCommandTests : IAsyncLifetime
     {
         await PutAsync(Enumerable.Range(0, 3000).Select(number => $"/{number % 3}/{number}"));
         int calls = 0;
-        List<string> listed = await ListAsync("/", "/", async () => await _client.PutAsync($"/later{++calls}", ""));
+        List<string> listed = await ListAsync("/", "/", async _ => await _client.PutAsync($"/later{++calls}", ""));
         Assert.Equal(["/0/", "/1/", "/2/"], listed);
         Assert.Equal(4, calls);
+    }
+
+    /// <summary>Go etcd visits each key that it counts. Requests up to the end of the prefix would count 9 million.</summary>
+    [Fact]
+    public async Task Many_folders_are_listed_without_counting_all_later_keys_for_each()
+    {
+        await PutAsync(Enumerable.Range(0, 42_000).Select(number => $"/{number / 100:D3}/{number}"));
+        (int calls, long counted) = (0, 0);
+        List<string> listed = await ListAsync("/", "/", page =>
+        {
+            (calls, counted) = (calls + 1, counted + page.Count);
+            return Task.CompletedTask;
+        });
+        Assert.Equal(420, listed.Count);
+        Assert.InRange(calls, 420, 440);
+        Assert.InRange(counted, 0, 3_000_000);
     }
 
     [Fact]
     public async Task Random_keys_are_grouped_as_by_a_model_that_reads_them_all()
     {
         var random = new Random(1);
-        string[] keys = [.. Enumerable.Range(0, 20_000)
-            .Select(_ => new string(random.GetItems("\0/aa\u00ff\u00ff".AsSpan(), random.Next(1, 10))))
+        string[] keys = [.. Enumerable.Range(0, 60_000)
+            .Select(_ => new string(random.GetItems("\0/aa\u00ff\u00ff".AsSpan(), random.Next(1, 14))))
             .Distinct().Order(StringComparer.Ordinal)];
         await PutAsync(keys);
         foreach (string prefix in (string[])["", "/", "a", "\u00ff", "a\u00ff"])
@@ -89,21 +105,21 @@ public sealed class ListCommandTests : IAsyncLifetime
                 IEnumerable<string> expected = keys.Where(key => key.StartsWith(prefix, StringComparison.Ordinal))
                     .Select(key => System.Text.RegularExpressions.Regex.Match(key, folder) is { Success: true } found
                         ? found.Value : key);
-                Assert.Equal(expected.Distinct(), await ListAsync(prefix, separator, () => Task.CompletedTask));
+                Assert.Equal(expected.Distinct(), await ListAsync(prefix, separator, _ => Task.CompletedTask));
             }
         }
     }
 
     private static ByteString Bytes(string text) => ByteString.CopyFrom(text, Encoding.Latin1);
 
-    private async Task<List<string>> ListAsync(string prefix, string separator, Func<Task> afterCall)
+    private async Task<List<string>> ListAsync(string prefix, string separator, Func<RangeResponse, Task> afterCall)
     {
         const int MaxCalls = 1000;
         var live = new LivePrefixClient(_client, Bytes(prefix));
         var reader = new FolderReader(async request =>
         {
             RangeResponse response = await live.RangeAsync(request, default);
-            await afterCall();
+            await afterCall(response);
             return response;
         }, Bytes(prefix), Bytes(separator));
         return await reader.ReadAsync(0).Take(MaxCalls).SelectMany(page => page)

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
+using Quorate.Admin.Undo;
 using Quorate.Client;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
@@ -8,13 +9,12 @@ namespace Quorate.Etcdctl.Commands;
 
 /// <summary>
 /// Lists the keys and subfolders of a folder at one revision, as the console does. The API has no folders, so when a page of keys
-/// ends within a subfolder, the next request starts behind that subfolder. Each request thus yields at least one entry.
+/// ends within a subfolder, the next request starts behind that subfolder.
 /// </summary>
 /// <param name="range">Makes a Range call.</param>
 internal sealed class FolderReader(Func<RangeRequest, Task<RangeResponse>> range, ByteString prefix, ByteString separator)
 {
-    // Pages are small among large subfolders, whose keys are read in vain. They grow among plain keys, because Go etcd counts the
-    // rest of the range for each page.
+    // Pages are small among large subfolders, whose keys are read in vain. They grow among plain keys.
     private const int MinPageKeys = 100;
     private const int MaxPageKeys = 10_000;
 
@@ -37,6 +37,7 @@ internal sealed class FolderReader(Func<RangeRequest, Task<RangeResponse>> range
             KeysOnly = true,
             Limit = MinPageKeys,
         };
+        var pages = new NarrowingRange(request, prefix.Length);
         while (true)
         {
             RangeResponse page = await ReadPageAsync(request).ConfigureAwait(false);
@@ -44,13 +45,13 @@ internal sealed class FolderReader(Func<RangeRequest, Task<RangeResponse>> range
             Header.Revision = request.Revision = request.Revision > 0 ? request.Revision : Header.Revision;
             List<KeyValue> entries = [.. page.Kvs.Select(ToEntry).DistinctBy(entry => entry.Key)];
             yield return entries;
-            if (!page.More || Behind(entries[^1]) is not { } next)
+            ByteString? next = entries is [.., var last] ? Behind(last) : request.Key;
+            if (next is null || !pages.Advance(page, next))
             {
                 yield break;
             }
 
-            request.Key = next;
-            request.Limit = Math.Clamp(2 * entries.Count, MinPageKeys, MaxPageKeys);
+            request.Limit = page.More ? Math.Clamp(2 * entries.Count, MinPageKeys, MaxPageKeys) : request.Limit;
         }
     }
 

@@ -21,7 +21,6 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
 
     private const int ShrinkFactor = 16;
     private const int MaxPageKeys = 1000;
-    private const int MaxCountedKeys = 10 * MaxPageKeys;
     private const int PageBytes = 2 << 20;
     private const int MaxAttempts = 20;
 
@@ -61,11 +60,6 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     }
 
     /// <summary>Reads the keys at a revision in their order. The number of keys in a page adapts to their size.</summary>
-    /// <remarks>
-    /// For each page, Go etcd counts all keys up to the end of the requested range, so reading a large range takes quadratic
-    /// time. While many keys remain, this method therefore narrows the range to the keys that share one more byte with the last
-    /// key read. When it has read those, it returns to the wider range.
-    /// </remarks>
     /// <param name="mayAdvance">
     /// Whether to continue if the revision is compacted, by reading each remaining page at the revision that is current then.
     /// </param>
@@ -74,7 +68,7 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
         [EnumeratorCancellation] CancellationToken cancellation)
     {
         var request = new RangeRequest { Key = Range.Key, RangeEnd = Range.End, Revision = revision, Limit = 1 };
-        var widerEnds = new Stack<ByteString>();
+        var range = new NarrowingRange(request, prefix.Length);
         while (true)
         {
             RangeResponse page;
@@ -98,27 +92,16 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
                 yield return pair;
             }
 
-            request.Key = page.Kvs is [.., var last] ? ByteString.CopyFrom([.. last.Key.Span, 0]) : request.Key;
-            if (!page.More)
+            if (!range.Advance(page, page.Kvs is [.., var last] ? ByteString.CopyFrom([.. last.Key.Span, 0]) : request.Key))
             {
-                if (widerEnds.Count == 0)
-                {
-                    yield break;
-                }
-
-                request.RangeEnd = widerEnds.Pop();
-                continue;
+                yield break;
             }
 
-            int length = prefix.Length + widerEnds.Count + 1;
-            if (page.Count > MaxCountedKeys && length <= request.Key.Length)
+            if (page.More)
             {
-                widerEnds.Push(request.RangeEnd);
-                request.RangeEnd = KeyRange.Prefix(EtcdBytes.Of(ByteString.CopyFrom(request.Key.Span[..length]))).End;
+                request.Limit = Math.Clamp(request.Limit * PageBytes / page.CalculateSize(), 1,
+                    Math.Min(2 * request.Limit, MaxPageKeys));
             }
-
-            request.Limit = Math.Clamp(request.Limit * PageBytes / page.CalculateSize(), 1,
-                Math.Min(2 * request.Limit, MaxPageKeys));
         }
     }
 
