@@ -39,7 +39,7 @@ internal static class ConsoleRoutes
         ["export"] = new(ExportRoute.ExportAsync, new LargeRequestLimiter(1)),
         ["undo/plan"] = new(UndoRoutes.PlanAsync, s_plans),
         ["undo/write"] = new(UndoRoutes.WriteAsync, s_plans, Writes: true, caller => caller.MaxMessageBytes),
-        ["import/plan"] = new(ImportRoute.PlanAsync, s_plans, Writes: true, ImportRoute.MaxFileBytes),
+        ["import/plan"] = new(ImportRoute.PlanAsync, s_plans, Writes: true, _ => ImportRoute.MaxFileBytes),
     };
 
     /// <param name="path">Begins with <see cref="Prefix"/>.</param>

@@ -14,13 +14,13 @@ namespace Quorate.WebConsole;
 internal static class ImportRoute
 {
     /// <summary>While a file is received, decoded and parsed, it needs several times its size.</summary>
-    private const int ShareOfMemory = 128;
+    private const int ShareOfMemory = 64;
 
-    private const int MostFileBytes = 32 << 20;
+    private const int MostFileBytes = 16 << 20;
 
     /// <summary>The size of the largest file that the route accepts.</summary>
-    public static int MaxFileBytes(ConsoleCaller caller) => Math.Max(caller.MaxMessageBytes,
-        (int)Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / ShareOfMemory, MostFileBytes));
+    public static int MaxFileBytes =>
+        (int)Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / ShareOfMemory, MostFileBytes);
 
     /// <summary>Sends the steps as progress. The result lists the obstacles, if any, that forbid having them written.</summary>
     public static async Task<JsonObject> PlanAsync(ConsoleCall call)

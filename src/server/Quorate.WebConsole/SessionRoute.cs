@@ -17,7 +17,7 @@ internal static class SessionRoute
         {
             ["lacksLeader"] = await LacksLeaderAsync(call.Client, call.Cancellation),
             ["isRoot"] = await call.Caller.IsRootAsync(),
-            ["maxImportBytes"] = ImportRoute.MaxFileBytes(call.Caller),
+            ["maxImportBytes"] = ImportRoute.MaxFileBytes,
         };
         if (call.Caller.Flags is { } flags)
         {

@@ -52,7 +52,9 @@ internal static class UndoRoutes
     {
         UndoStep[] steps = UndoJson.ReadSteps(call.Body);
         var live = new LivePrefixClient(call.Client, ByteString.FromBase64(call.Text("prefix")));
-        long before = (await live.ReadHeadAsync(call.Cancellation)).Revision;
+
+        // Only after a first response does the client repeat calls that fail during an election.
+        await live.ReadHeadAsync(call.Cancellation);
         List<UndoStep> done = [];
         var writer = new UndoWriter(live, newLeaseTtl: null, done.Add);
         try
@@ -68,7 +70,6 @@ internal static class UndoRoutes
         {
             await call.SendAsync(new JsonObject
             {
-                ["before"] = before,
                 ["after"] = writer.LastRevision,
                 ["written"] = done.Count(step => step.Writes),
                 ["skipped"] = new JsonArray([.. done.Where(step => !step.Writes).Select(UndoJson.OutcomeOf)]),

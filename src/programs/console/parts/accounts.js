@@ -117,11 +117,12 @@ export class AccountEditor {
     const access = choice({ read: 'read', write: 'write', readwrite: 'read and write' }, 'read');
     const keys = rangeFields();
     const fields = [h('label', {}, 'Access', access), ...keys.elements];
-    await askForm(`Grant keys to the role ${showText(role)}`, fields, { action: 'Grant' }, async () => {
+    await askForm(`Grant keys to the role ${showText(role)}`, fields, { action: 'Grant' }, async (closed) => {
       const wanted = { role, reads: access.value !== 'write', writes: access.value !== 'read', ...keys.read() };
 
       // A grant replaces the role's permission for the same range, and so can take access away.
-      const { permissions } = await readPermissions();
+      const { permissions } = await readPermissions(closed);
+      closed.throwIfAborted();
       const old = permissions.find(
         (each) => each.role === role && !compare(each.key, wanted.key) && !compare(each.end, wanted.end),
       );
@@ -159,16 +160,15 @@ export class AccountEditor {
    */
   async confirmLoss(title, action, describe, demoted) {
     const facts = describe(this.shown);
-    if (!(await confirm(title, action, ...facts.map((text) => h('p', {}, text))))) {
+    const who = session.user ? 'You are' : 'Your certificate or token may be that of';
+    const own = demoted !== undefined && this.mayBeCaller(demoted) && `${who} ${showText(demoted)}.`;
+    if (!(await confirm(title, action, own && h('p', { class: 'fault' }, own), ...facts.map((text) => h('p', {}, text))))) {
       return false;
     }
 
-    if (demoted !== undefined && this.mayBeCaller(demoted)) {
-      const who = session.user ? 'You are' : 'Your certificate or token may be that of';
-      const warning = h('p', {}, `${who} ${showText(demoted)}. Only another user with the role root can give it back.`);
-      if (!(await confirm('Give up your own access?', 'Give it up', warning))) {
-        return false;
-      }
+    const warning = h('p', {}, 'Only another user with the role root can give it back.');
+    if (own && !(await confirm('Give up your own access?', 'Give it up', warning))) {
+      return false;
     }
 
     const isUnchanged = describe(await readPermissions()).join('\n') === facts.join('\n');

@@ -326,11 +326,12 @@ export async function range(key, { end, limit, revision, keysOnly, countOnly, ma
 }
 
 /**
- * Writes only if a key is still as the user saw it.
+ * Writes only if a key is still as the user saw it. A browser sends a request again if its connection closes before the response.
+ * The condition then fails because of the first attempt, so a key that is already as the operation leaves it counts as written.
  *
  * @param {Uint8Array} key
  * @param {number} modified The revision of the value that was seen; 0 for none.
- * @param {object} operation The request to make then.
+ * @param {{ request_put?: Record<string, unknown>, request_delete_range?: object }} operation The request to make then.
  * @returns {Promise<{ done: boolean, revision: number, now: KeyValue | null }>} Else what is there now.
  */
 export async function writeIfUnchanged(key, modified, operation) {
@@ -340,6 +341,14 @@ export async function writeIfUnchanged(key, modified, operation) {
     success: [operation],
     failure: [{ request_range: { key: name } }],
   });
-  const found = answer.responses?.[0]?.response_range?.kvs?.[0];
-  return { done: answer.succeeded ?? false, revision: Number(answer.header.revision), now: found ? toKeyValue(found) : null };
+  if (answer.succeeded) {
+    return { done: true, revision: Number(answer.header.revision), now: null };
+  }
+
+  const [found] = answer.responses[0].response_range.kvs ?? [];
+  const put = operation.request_put;
+  const hasValue = put?.ignore_value || put?.value === (found?.value ?? '');
+  const hasLease = put?.ignore_lease || (put?.lease ?? '0') === (found?.lease ?? '0');
+  const done = put ? Boolean(found && hasValue && hasLease) : !found;
+  return { done, revision: Number(found?.mod_revision ?? answer.header.revision), now: found ? toKeyValue(found) : null };
 }

@@ -12,6 +12,9 @@ const ZERO_WARNING = '# No argument can contain a zero byte: ';
 /** @type {string[]} */
 const recent = [];
 
+/** Whether the latest command is a change, after which its page has yet to be read again. */
+let isChangeFresh = false;
+
 /**
  * Quotes a word for a shell. Invisible characters and bytes that are not UTF-8 need the `$'…'` form of bash.
  *
@@ -50,7 +53,7 @@ export const told = (...words) => tell(words);
  * @param {Uint8Array} value
  * @param {boolean} keepsLease
  */
-export const toldPut = (key, value, keepsLease) => remember(putCommand(key, value, keepsLease ? ['--ignore-lease'] : []));
+export const toldPut = (key, value, keepsLease) => toldChange(putCommand(key, value, keepsLease ? ['--ignore-lease'] : []));
 
 /**
  * @param {Uint8Array} key
@@ -110,13 +113,25 @@ export function chain(commands) {
   return warning + commands.map((text) => text.slice(text.startsWith(ZERO_WARNING) ? ZERO_WARNING.length : 0)).join(' && ');
 }
 
+/** @param {string} command It stays the latest one when the page is read again after it. */
+export function toldChange(command) {
+  remember(command);
+  isChangeFresh = true;
+}
+
+/** @param {...Word} words The command that reads what a page shows. */
+export function toldPage(...words) {
+  tell(words, { isMinor: isChangeFresh });
+  isChangeFresh = false;
+}
+
 /**
  * Shows a command at the bottom of the page.
  *
  * @param {string} text
  * @param {boolean} [isMinor] A minor command is listed behind the latest one.
  */
-export function remember(text, isMinor = false) {
+function remember(text, isMinor = false) {
   const place = isMinor ? 1 : 0;
   if (recent[place] !== text) {
     recent.splice(place, 0, text);

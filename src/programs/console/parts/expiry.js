@@ -1,6 +1,6 @@
 import { ApiError, call, writeIfUnchanged } from './api.js';
 import { compare, counted, fromBase64, show, toBase64, toHexId } from './bytes.js';
-import { chain, commandOf, remember, told } from './command.js';
+import { chain, commandOf, toldChange } from './command.js';
 import { fill, h } from './dom.js';
 import { askForm, durationField } from './form.js';
 import { confirm, notify } from './notice.js';
@@ -16,34 +16,49 @@ import { clock, duration } from './times.js';
 const SHOWN_KEYS = 1000;
 const PERMISSION_DENIED = 7;
 
+/** etcd refuses a longer time to live. */
+const MOST_SECONDS = 9e9;
+
 /** @param {KeyValue} seen */
 export async function giveTimeToLive(seen) {
   const when = h('p', { role: 'status' });
   const field = durationField({ autofocus: true });
-  field.element.oninput = () =>
-    fill(when, field.seconds() > 0 && `The key will be deleted in ${duration(field.seconds())}, at ${end(field.seconds())}.`);
+  field.element.oninput = () => {
+    const seconds = field.seconds();
+    fill(when, seconds > 0 && seconds <= MOST_SECONDS && `The key will be deleted in ${duration(seconds)}, at ${end(seconds)}.`);
+  };
   const fields = [
     h('p', {}, h('bdi', {}, show(seen.key))),
     seen.lease !== '0' && h('p', {}, `It leaves the lease ${toHexId(seen.lease)}, which a program may be keeping alive.`),
     field.element,
     when,
   ];
-  await askForm('Delete this key after some time?', fields, { action: 'Let it expire', isDangerous: true }, async () => {
+  await askForm('Delete this key after some time?', fields, { action: 'Let it expire', isDangerous: true }, async (closed) => {
     const { ID, TTL } = await call('/v3/lease/grant', { TTL: String(field.seconds()) });
 
     // Revoking the lease would delete the key if the put was applied after all. After any doubt, it is left to expire.
     const discard = () => call('/v3/lease/revoke', { ID }).catch(() => {});
-    const { done, now } = await attach(seen, ID).catch(async (error) => {
-      await (error instanceof ApiError && error.code === PERMISSION_DENIED && discard());
-      throw error;
-    });
-    if (done || now?.lease === ID) {
-      const grant = commandOf(['lease', 'grant', TTL], { before: 'read -r _ lease _ < <(', after: ')' });
-      remember(chain([grant, commandOf(['put', '--ignore-value', { flag: 'lease' }, seen.key])]));
-      notify(`The key expires at ${end(Number(TTL))}.`);
-    } else {
+    if (closed.aborted) {
       await discard();
-      notifyChanged();
+      return;
+    }
+
+    try {
+      if ((await attach(seen, ID)).done) {
+        const grant = commandOf(['lease', 'grant', TTL], { before: 'read -r _ lease _ < <(', after: ')' });
+        toldChange(chain([grant, commandOf(['put', '--ignore-value', { flag: 'lease' }, seen.key])]));
+        notify(`The key expires at ${end(Number(TTL))}.`);
+      } else {
+        await discard();
+        notifyChanged();
+      }
+    } catch (error) {
+      if (error instanceof ApiError && error.code === PERMISSION_DENIED) {
+        await discard();
+        throw error;
+      }
+
+      notify(`The key may or may not expire now; its page shows any lease. ${/** @type {Error} */ (error).message}`, 'error');
     }
 
     redraw();
@@ -58,7 +73,7 @@ export async function makePermanent(seen) {
   }
 
   if ((await attach(seen, '0')).done) {
-    told('put', '--ignore-value', seen.key);
+    toldChange(commandOf(['put', '--ignore-value', seen.key]));
     notify('The key no longer expires.');
   } else {
     notifyChanged();
@@ -100,7 +115,7 @@ export async function revoke(ID) {
   const now = await readKeys(ID);
   if (now.length === shown.length && now.every((key, index) => compare(key, shown[index]) === 0)) {
     await call('/v3/lease/revoke', { ID });
-    told('lease', 'revoke', id);
+    toldChange(commandOf(['lease', 'revoke', id]));
     notify(`The lease was revoked, with ${counted(now.length, 'key')}.`);
   } else {
     notify('The lease has other keys now. It was not revoked: look again.', 'error');

@@ -4,9 +4,6 @@ import { told } from './command.js';
 import { fill, h, save } from './dom.js';
 import { notify } from './notice.js';
 
-/** @param {Uint8Array} prefix */
-export const fileNameOf = (prefix) => `${(show(prefix).slice(0, 100).match(/\w+/g) ?? ['keys']).join('-')}.json`;
-
 /**
  * Saves the keys with a prefix as `etcdctl export` does, and only if all have arrived.
  *
@@ -22,7 +19,8 @@ export function exportButton(title, prefix, signal) {
       pieces.push(new Blob([text]));
       fill(button, `${count.toLocaleString('en')} keys…`);
     };
-    const name = fileNameOf(prefix);
+    const words = show(prefix).slice(0, 100).match(/\w+/g) ?? ['keys'];
+    const name = `${words.join('-')}.json`;
     told('export', prefix, `--out=${name}`);
     button.disabled = true;
     try {

@@ -1,13 +1,13 @@
 import { range, stream, toKeyValue } from './api.js';
 import { toBase64 } from './bytes.js';
-import { summary } from './protobuf.js';
+import { glance } from './previews.js';
 
 /**
  * @typedef {object} Change One change of a key. Its value is read again when it is wanted: all values together may be huge.
  * @property {number} revision
  * @property {number} readable The revision at which the value can be read: a later one for what was written before a compaction.
  * @property {number} version 0 for a deletion.
- * @property {string} preview
+ * @property {string | Node} preview
  *
  * @typedef {object} History
  * @property {Change[]} changes In order.
@@ -67,11 +67,11 @@ export function unlessCompacted(error) {
  * @param {import('./api.js').KeyValue} pair
  * @returns {Change}
  */
-const toChange = ({ modified, version, value }) => ({
+const toChange = ({ key, modified, version, value }) => ({
   revision: modified,
   readable: modified,
   version,
-  preview: summary(value, 120),
+  preview: version ? glance(key, value, 120) : '',
 });
 
 /**

@@ -2,7 +2,7 @@ import { call, range, toKeyValue } from './api.js';
 import { compare, concat, endOfPrefix, show, size, toBase64 } from './bytes.js';
 import { startsWith } from './folders.js';
 import { glance } from './previews.js';
-import { scan } from './scan.js';
+import { MOST_RESPONSE_BYTES, scan } from './scan.js';
 
 /**
  * Copies and renames keys. Every transaction has the condition that its sources and destinations are as they were read. A source
@@ -17,7 +17,7 @@ import { scan } from './scan.js';
  * @property {string} lease That of the copy.
  * @property {'create' | 'overwrite' | 'keep'} action The destination is kept if it already has that value and lease.
  * @property {number} modified The revision of the destination; 0 if it does not exist.
- * @property {string} preview Of the destination's value.
+ * @property {string | Node} preview Of the destination's value.
  *
  * @typedef {Move & { revision: number, steps: Step[] }} Plan
  * @typedef {{ copied: number, deleted: number, isDeleting: boolean, revision: number }} Progress With the last write's revision.
@@ -41,9 +41,9 @@ export class ChangedError extends Error {
   }
 }
 
-/** @param {unknown} error Whether the cluster has refused a transaction for its size, and so has not applied it. */
+/** @param {unknown} error Whether a transaction was too large to be applied, or one that only reads has too large a response. */
 export const exceedsTransaction = (error) =>
-  /too many operations|request is too large|larger than max|Entity Too Large/i.test(/** @type {Error} */ (error).message);
+  /too many operations|too large|larger than max/i.test(/** @type {Error} */ (error).message);
 
 /**
  * Reads the sources and their destinations at one revision.
@@ -61,7 +61,8 @@ export async function readPlan({ from, to, isFolder, isRename }, signal) {
   });
   await inBatches(steps, signal, async (batch) => {
     const success = batch.map(({ key }) => ({ request_range: { key: toBase64(key), revision: String(revision) } }));
-    const { responses } = await call('/v3/kv/txn', { success }, { signal });
+    const maxBytes = batch.length > 1 ? MOST_RESPONSE_BYTES : Infinity;
+    const { responses } = await call('/v3/kv/txn', { success }, { signal, maxBytes });
     batch.forEach((step, index) => {
       const [there] = (responses[index].response_range.kvs ?? []).map(toKeyValue);
       if (there) {
@@ -115,8 +116,7 @@ export const fitsTransaction = ({ steps }) => batchAt(steps, 0, BATCH_KEYS).leng
 export async function writeAtOnce({ from, isFolder, isRename, revision, steps }) {
   const folder = { key: toBase64(from), range_end: toBase64(endOfPrefix(from)) };
   const noNewKey = { ...folder, target: 'MOD', result: 'LESS', mod_revision: String(revision + 1) };
-  const writes = [...steps.filter(needsCopy).map(toPut), ...(isRename ? steps.map(toDelete) : [])];
-  await commit([...steps.flatMap(toConditions), ...(isFolder ? [noNewKey] : [])], writes);
+  await commit(steps, { copies: true, deletes: isRename }, isFolder ? [noNewKey] : []);
 }
 
 /**
@@ -131,7 +131,7 @@ export async function writeInBatches(plan, report, signal) {
   const progress = { copied: 0, deleted: 0, isDeleting: false, revision: plan.revision };
   await readAgain(plan, signal, (now, planned) => now.modified === planned.modified);
   await inBatches(plan.steps.filter(needsCopy), signal, async (batch) => {
-    progress.revision = await commit(batch.flatMap(toConditions), batch.map(toPut));
+    progress.revision = await commit(batch, { copies: true });
     progress.copied += batch.length;
     report(progress);
   });
@@ -140,7 +140,7 @@ export async function writeInBatches(plan, report, signal) {
     progress.isDeleting = true;
     report(progress);
     await inBatches(verified, signal, async (batch) => {
-      progress.revision = await commit(batch.flatMap(toConditions), batch.map(toDelete));
+      progress.revision = await commit(batch, { deletes: true });
       progress.deleted += batch.length;
       report(progress);
     });
@@ -168,7 +168,7 @@ async function readAgain(plan, signal, isExpected) {
 }
 
 /** @param {Step} step */
-const needsCopy = ({ action }) => action !== 'keep';
+export const needsCopy = ({ action }) => action !== 'keep';
 
 /** @param {Step} step */
 const toPut = ({ source, key, lease }) => ({ request_put: { key: toBase64(key), value: toBase64(source.value), lease } });
@@ -176,23 +176,36 @@ const toPut = ({ source, key, lease }) => ({ request_put: { key: toBase64(key), 
 /** @param {Step} step */
 const toDelete = ({ source }) => ({ request_delete_range: { key: toBase64(source.key) } });
 
-/** @param {Step} step */
-const toConditions = (step) =>
-  [step.source, step].map(({ key, modified }) => ({
-    key: toBase64(key),
-    target: 'MOD',
-    result: 'EQUAL',
-    mod_revision: String(modified),
-  }));
+/** @type {(key: Uint8Array, target: string, operand: object) => object} */
+const equals = (key, target, operand) => ({ key: toBase64(key), target, result: 'EQUAL', ...operand });
+
+/** @param {{ key: Uint8Array, modified: number }} read */
+const isUnchanged = ({ key, modified }) => equals(key, 'MOD', { mod_revision: String(modified) });
 
 /**
- * @param {object[]} conditions
- * @param {object[]} writes
- * @returns {Promise<number>} The revision.
+ * Writes steps in one transaction. A browser sends a request again if its connection closes before the response. The conditions
+ * then fail because of the first attempt, so keys that are already as the transaction leaves them count as written.
+ *
+ * @param {Step[]} steps
+ * @param {{ copies?: boolean, deletes?: boolean }} work
+ * @param {object[]} [further] Conditions beside those on the steps.
+ * @returns {Promise<number>} A revision by which they were written.
  */
-async function commit(conditions, writes) {
-  const { succeeded, header } = await call('/v3/kv/txn', { compare: conditions, success: writes });
-  if (!succeeded) {
+async function commit(steps, { copies, deletes }, further = []) {
+  const { succeeded, header } = await call('/v3/kv/txn', {
+    compare: [...steps.flatMap((step) => [step.source, step].map(isUnchanged)), ...further],
+    success: [...(copies ? steps.filter(needsCopy).map(toPut) : []), ...(deletes ? steps.map(toDelete) : [])],
+  });
+  const holds = async (/** @type {object[]} */ conditions) => (await call('/v3/kv/txn', { compare: conditions })).succeeded;
+  const areCopied = () =>
+    holds(
+      steps.flatMap(({ source, key, lease }) => [
+        equals(key, 'VALUE', { value: toBase64(source.value) }),
+        equals(key, 'LEASE', { lease }),
+      ]),
+    );
+  const areGone = () => holds(steps.map(({ source }) => isUnchanged({ key: source.key, modified: 0 })));
+  if (!succeeded && !((await areCopied()) && (!deletes || (await areGone())))) {
     throw new ChangedError();
   }
 

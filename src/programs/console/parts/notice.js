@@ -1,5 +1,34 @@
+import { showLines } from './bytes.js';
 import { fill, h } from './dom.js';
 import { clusterView } from './identity.js';
+
+/** A click that follows another within this time and distance is the second half of a double click or tap. */
+const DOUBLE_CLICK_MS = 500;
+const DOUBLE_CLICK_PIXELS = 20;
+
+/** @type {PointerEvent | undefined} */
+let lastPress;
+addEventListener('pointerdown', (event) => (lastPress = event), { capture: true });
+
+/**
+ * Keeps a double click from answering the dialog that its first click has opened. Only controls near the pointer wait.
+ *
+ * @param {HTMLDialogElement} dialog
+ */
+function ignoreSecondClick(dialog) {
+  if (!lastPress || performance.now() - lastPress.timeStamp > DOUBLE_CLICK_MS) {
+    return;
+  }
+
+  const { clientX: x, clientY: y } = lastPress;
+  for (const control of dialog.querySelectorAll('button, .button, .check')) {
+    const { left, right, top, bottom } = control.getBoundingClientRect();
+    if (Math.max(left - x, x - right, top - y, y - bottom) < DOUBLE_CLICK_PIXELS) {
+      control.classList.add('settling');
+      setTimeout(() => control.classList.remove('settling'), DOUBLE_CLICK_MS);
+    }
+  }
+}
 
 /**
  * Says something at the edge of the page for some seconds; errors stay until they are dismissed.
@@ -29,6 +58,11 @@ export function notify(text, kind = 'done') {
  * @returns {Promise<T | null>} Null if it was dismissed.
  */
 export function ask(title, content) {
+  // A button that reads something before it asks may have been clicked twice.
+  if ([...document.querySelectorAll('dialog[open] > h2')].some(({ textContent }) => textContent === showLines(title))) {
+    return Promise.resolve(null);
+  }
+
   return new Promise((resolve) => {
     /** @type {T | null} */
     let result = null;
@@ -46,6 +80,7 @@ export function ask(title, content) {
     );
     document.body.append(dialog);
     dialog.showModal();
+    ignoreSecondClick(dialog);
   });
 }
 

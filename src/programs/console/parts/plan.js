@@ -1,10 +1,10 @@
-import { backend } from './api.js';
+import { ApiError, backend, range } from './api.js';
 import { fromBase64, show, toBase64, toHexId, toParameter } from './bytes.js';
 import { diffView } from './diff.js';
 import { fill, h, whenSeen } from './dom.js';
 import { faultView } from './fault.js';
 import { isReadOnly } from './mode.js';
-import { confirm } from './notice.js';
+import { confirm, notify } from './notice.js';
 import { glance } from './previews.js';
 import { link } from './route.js';
 import { toLines } from './values.js';
@@ -15,7 +15,7 @@ import { toLines } from './values.js';
  *
  * @typedef {{ value: string, lease: string, created: string, modified: string }} Pair
  * @typedef {{ key: string, action: string, reason: string, now?: Pair, then?: Pair }} Step A skipped step has a reason.
- * @typedef {{ before: number, after: number, written: number, skipped: Step[] }} Outcome With the revisions around the writes.
+ * @typedef {{ after: number, written: number, skipped: Step[] }} Outcome With the revision after the writes.
  * @typedef {{ steps: Step[], obstacles: string[] }} Plan
  *
  * @typedef {object} Job
@@ -88,7 +88,6 @@ async function write(writes, { action, prefix, afterFailure, grantLease }, state
   const onProgress = (/** @type {Outcome} */ outcome) => {
     skipped.push(...outcome.skipped);
     if (outcome.written) {
-      before ||= outcome.before;
       written += outcome.written;
       const href = link('undo', { prefix: toParameter(prefix), revision: before, until: outcome.after });
       const reverse = h('a', { href }, `Undo this ${action.toLowerCase()}`);
@@ -96,6 +95,8 @@ async function write(writes, { action, prefix, afterFailure, grantLease }, state
     }
   };
   try {
+    // The host cannot tell this revision, because the browser may send a request twice.
+    before = (await range(prefix, { countOnly: true, signal })).revision;
     let lease = '';
     for (const batch of batchesOf(writes)) {
       for (const { then } of batch) {
@@ -110,6 +111,10 @@ async function write(writes, { action, prefix, afterFailure, grantLease }, state
     state.append(h('p', {}, skipped.length ? 'Done, except for these keys:' : 'Done.'));
   } catch (error) {
     state.append(faultView(/** @type {Error} */ (error)), h('p', {}, afterFailure));
+    if (error instanceof ApiError && error.wantsLogin) {
+      // A login draws the page again.
+      notify(`Keys written before the login ended: ${written} of ${writes.length}.`, 'error');
+    }
   }
 
   if (!written) {
@@ -199,15 +204,7 @@ function row(step) {
     { class: action === 'delete' && 'deleted' },
     h('span', { class: 'kind' }, action),
     h('a', { href: link('key', { key: toParameter(key) }) }, h('bdi', {}, show(key))),
-    h(
-      'bdi',
-      { class: 'preview' },
-      reason ||
-        values
-          .map((value) => glance(key, value, 60))
-          .filter(Boolean)
-          .join(' → '),
-    ),
+    h('bdi', { class: 'preview' }, reason || values.flatMap((value, index) => [index > 0 && ' → ', glance(key, value, 60)])),
     h('span', { class: 'about' }, leaseText(step)),
     values.length === 2 && button,
   );

@@ -1,6 +1,6 @@
 import { range } from './api.js';
 import { fill, h } from './dom.js';
-import { summary } from './protobuf.js';
+import { kubernetesObject, summary } from './protobuf.js';
 
 /** The beginnings of values in lists, which anybody who passes the screen can read. */
 
@@ -19,10 +19,14 @@ const HIDDEN = 'secret, not shown';
 const singleBytes = new TextDecoder('latin1');
 
 /** @param {Uint8Array} key Kubernetes keeps its secrets in a folder of that name, whatever its --etcd-prefix is. */
-const namesSecret = (key) => /secret|passw(or)?d/i.test(singleBytes.decode(key));
+const isAmongSecrets = (key) => singleBytes.decode(key).includes('/secrets/');
 
-/** @param {Uint8Array} value An encrypted object of Kubernetes, or a Secret in JSON, YAML or CBOR. Protobuf is only summarized. */
-const holdsSecret = (value) => /^k8s:enc:|kind.{1,6}Secret/s.test(singleBytes.decode(value));
+/** @param {Uint8Array} value An encrypted object of Kubernetes, or a Secret in protobuf, JSON, YAML or CBOR. */
+const isSecret = (value) =>
+  kubernetesObject(value)?.kind === 'Secret' || /^k8s:enc:|kind.{1,6}Secret/s.test(singleBytes.decode(value));
+
+/** The signs of a credential in a key or a value. They are often wrong, so a click shows such a preview. */
+const CREDENTIAL = /secret|passw|token|credential|private.?key|api.?key|\.key$|:\/\/[^\s/:]{0,99}:[^\s/@]{1,999}@/i;
 
 /**
  * What a list may show of a value.
@@ -31,13 +35,24 @@ const holdsSecret = (value) => /^k8s:enc:|kind.{1,6}Secret/s.test(singleBytes.de
  * @param {Uint8Array} value
  * @param {number} length In bytes.
  * @param {string} [excerpt] A part of the value to show in place of its beginning.
+ * @returns {string | Node}
  */
 export function glance(key, value, length, excerpt) {
-  if (!isOn) {
-    return '';
+  if (isAmongSecrets(key) || isSecret(value)) {
+    return HIDDEN;
   }
 
-  return namesSecret(key) || holdsSecret(value) ? HIDDEN : (excerpt ?? summary(value, length));
+  // An excerpt may lack the words that would give its meaning away, so the whole value is checked for them.
+  const text = excerpt ?? summary(value, length);
+  const isSuspect = [singleBytes.decode(key), excerpt ? singleBytes.decode(value) : text].some((each) => CREDENTIAL.test(each));
+  return isOn && !isSuspect ? text : cover(text);
+}
+
+/** @param {string} text */
+function cover(text) {
+  const reason = isOn ? 'may be a credential' : 'previews are off';
+  const button = h('button', { class: 'plain', onclick: () => button.replaceWith(h('span', {}, text)) }, `${reason}: show`);
+  return button;
 }
 
 /** @param {() => void} onChange */
@@ -78,7 +93,7 @@ export class PreviewReader {
    * @param {Element} place The part of the row that gets the preview.
    */
   add(row, key, place) {
-    if (isOn && namesSecret(key)) {
+    if (isOn && isAmongSecrets(key)) {
       fill(place, HIDDEN);
     } else if (isOn) {
       this.unread.set(row, { key, place });

@@ -1,20 +1,21 @@
-import { ApiError } from './api.js';
-import { compare, counted, show, toBytes, toHexId, toParameter, toText } from './bytes.js';
-import { chain, commandOf, copyable, putCommand, remember } from './command.js';
+import { ApiError, range } from './api.js';
+import { compare, counted, endOfPrefix, show, toBytes, toHexId, toParameter, toText } from './bytes.js';
+import { chain, commandOf, copyable, putCommand, toldChange } from './command.js';
 import { fill, h } from './dom.js';
-import { fileNameOf } from './export.js';
 import { startsWith } from './folders.js';
 import { askForm, keyField } from './form.js';
 import {
   ChangedError,
   exceedsTransaction,
   fitsTransaction,
+  needsCopy,
   readPlan,
   TooLargeError,
   writeAtOnce,
   writeInBatches,
 } from './move.js';
 import { ask, notify } from './notice.js';
+import { findLackOfRoom } from './room.js';
 import { go, link, redraw } from './route.js';
 
 /**
@@ -22,6 +23,7 @@ import { go, link, redraw } from './route.js';
  *
  * @typedef {import('./move.js').Move} Move
  * @typedef {import('./move.js').Plan} Plan
+ * @typedef {{ isFolder: boolean, separator: string, filter?: string }} Place The page that has the button.
  */
 
 const SHOWN_STEPS = 200;
@@ -31,7 +33,7 @@ const REFUSALS = [3, 5, 7, 9, 16];
 
 /**
  * @param {Uint8Array} from A key, or the prefix of a folder.
- * @param {{ isFolder: boolean, separator: string }} place
+ * @param {Place} place
  */
 export const moveButtons = (from, place) => [
   h('button', { onclick: () => move(from, false, place) }, 'Copy to…'),
@@ -44,15 +46,16 @@ const verbOf = ({ isRename }) => (isRename ? 'Rename' : 'Copy');
 /**
  * @param {Uint8Array} from
  * @param {boolean} isRename
- * @param {{ isFolder: boolean, separator: string }} place
+ * @param {Place} place
  */
-async function move(from, isRename, { isFolder, separator }) {
+async function move(from, isRename, { isFolder, separator, filter }) {
   const name = keyField(isFolder ? 'New prefix' : 'New key', from);
   const advice = h('div');
   const isClosed = (/** @type {Uint8Array} */ prefix) =>
     compare(prefix.subarray(-toBytes(separator).length), toBytes(separator)) === 0;
   const title = `${verbOf({ isRename })} ${isFolder ? 'the keys that begin with ' : ''}${show(from)}`;
-  const plan = await askForm(title, [name.element, advice], { action: 'Show the plan' }, async (closed) => {
+  const warning = filter && h('p', { class: 'fault' }, `These are all keys here, not only those that have “${filter}”.`);
+  const plan = await askForm(title, [warning, name.element, advice], { action: 'Show the plan' }, async (closed) => {
     const wanted = { from, to: name.read(), isFolder, isRename };
     fill(advice);
     if (compare(from, wanted.to) === 0) {
@@ -73,13 +76,25 @@ async function move(from, isRename, { isFolder, separator }) {
       throw new Error(isFolder ? 'There are no keys here.' : 'This key does not exist any more.');
     }
 
+    const puts = found.steps
+      .filter(needsCopy)
+      .map(({ source, key, modified }) => ({ key, value: source.value, isNew: !modified }));
+    const lack = !fitsTransaction(found) && (await findLackOfRoom(puts));
+    if (lack) {
+      throw new Error(`${lack}${isRename ? ' The old keys are deleted only after all are copied.' : ''}`);
+    }
+
     return found;
   });
   if (plan && (await carryOut(plan, fitsTransaction(plan)))) {
-    remember(plan.isFolder ? folderCommand(plan, plan.steps.some(isLeased)) : keyCommand(plan));
+    toldChange(plan.isFolder ? folderCommand(plan) : keyCommand(plan));
     notify(`${isRename ? 'Renamed' : 'Copied'} ${counted(plan.steps.length, 'key')}.`);
     const state = { [isFolder ? 'prefix' : 'key']: toParameter(plan.to), separator: separator !== '/' && separator };
     go(isFolder ? 'keys' : 'key', state);
+    const left = isFolder && isRename ? (await range(from, { end: endOfPrefix(from), countOnly: true })).count : 0;
+    if (left > 0) {
+      notify(`Somebody has written ${counted(left, 'key')} under the old name, ${show(from)}, meanwhile.`, 'error');
+    }
   }
 }
 
@@ -115,7 +130,9 @@ async function carryOut(plan, isAtomic) {
 
 /** @param {unknown} error */
 const isRefusal = (error) =>
-  error instanceof ChangedError || exceedsTransaction(error) || (error instanceof ApiError && REFUSALS.includes(error.code));
+  error instanceof ChangedError ||
+  exceedsTransaction(error) ||
+  (error instanceof ApiError && (REFUSALS.includes(error.code) || error.message.includes('limit exceeded')));
 
 /** @param {unknown} error */
 const sentenceOf = (error) => /** @type {Error} */ (error).message.replace(/\.?$/, '.');
@@ -158,7 +175,7 @@ const stepView = ({ source, key, action, preview }) =>
     { class: action === 'overwrite' && 'deleted' },
     h('span', { class: 'kind' }, action === 'keep' ? 'is there' : action),
     h('span', {}, h('bdi', {}, show(source.key)), ' → ', h('bdi', {}, show(key))),
-    action === 'overwrite' && preview && h('bdi', { class: 'preview' }, `now: ${preview}`),
+    action === 'overwrite' && preview && h('bdi', { class: 'preview' }, 'now: ', preview),
   );
 
 /**
@@ -235,22 +252,23 @@ async function followBatches(plan) {
 /** @param {Move} move */
 const commandAdvice = (move) => [
   h('p', {}, 'These commands show a plan too. Stop the programs that write to the folder first.'),
-  copyable(folderCommand(move, true)),
+  copyable(folderCommand(move)),
 ];
 
 /**
+ * By default, an import skips a key with a lease at either name and still succeeds, so that the deletion would lose it.
+ *
  * @param {Move} move
- * @param {boolean} mayHaveLeases
  */
-function folderCommand({ from, to, isRename }, mayHaveLeases) {
-  const file = fileNameOf(from);
+function folderCommand({ from, to, isRename }) {
   const copy = [
-    commandOf(['export', from, `--out=${file}`]),
-    commandOf(['import', file, { flag: 'dest-prefix', value: to }, ...(mayHaveLeases ? ['--leased-keys=permanent'] : [])]),
+    'out=$(mktemp)',
+    commandOf(['export', from, { flag: 'out' }]),
+    commandOf(['import', { flag: 'dest-prefix', value: to }, '--leased-keys=permanent'], { after: ' "$out"' }),
   ];
-  const remove = [commandOf(['export', from], { after: ` | cmp - ${file}` }), commandOf(['del', '--prefix', from])];
-  const loss = isRename && mayHaveLeases ? ' # Keys lose their leases, and do not expire.' : '';
-  return chain([...copy, ...(isRename ? remove : [])]) + loss;
+  const remove = [commandOf(['export', from], { after: ' | cmp - "$out"' }), commandOf(['del', '--prefix', from])];
+  const loss = isRename ? ' # Keys lose their leases, and do not expire.' : '';
+  return chain([...copy, ...(isRename ? remove : []), 'rm "$out"']) + loss;
 }
 
 /** @param {Plan} plan */

@@ -1,12 +1,15 @@
 import { ApiError, range } from './api.js';
 import { after, endOfPrefix } from './bytes.js';
 
-/** The API cannot limit a response by its size, so the number of keys in a page adapts to the values of the page before it. */
+/**
+ * The API cannot limit a response by its size, so the number of keys in a page adapts to the values of the page before it.
+ * Its maximum bounds what the member has to encode when large values follow small ones.
+ */
 const PAGE_BYTES = 1e6;
-const MOST_KEYS = 128;
+const MOST_KEYS = 64;
 
 /** A response that exceeds this is dropped and requested again with fewer keys, because parsing it would freeze the page. */
-const MOST_RESPONSE_BYTES = 8e6;
+export const MOST_RESPONSE_BYTES = 8e6;
 const SHRINK_FACTOR = 16;
 
 /** Go etcd counts the rest of the requested range for each page. A range with more keys than this is read in narrower parts. */

@@ -5,7 +5,7 @@ import { glance, PREVIEW_BYTES } from './previews.js';
 import { scan } from './scan.js';
 
 /**
- * @typedef {import('./folders.js').Entry & { preview?: string }} Match A match has a preview if its value was read.
+ * @typedef {import('./folders.js').Entry & { preview?: string | Node }} Match A match has a preview if its value was read.
  * @typedef {AsyncGenerator<{ matches: Match[], looked: number }, void>} Search With the number of keys in each page.
  */
 
@@ -47,7 +47,9 @@ export async function* searchValues(prefix, text, signal) {
     const { key, value } = pair;
     const content = lenient.decode(value);
     const at = content.search(pattern);
-    const excerpt = at > LEAD ? `…${showText(content.slice(at - LEAD, at + PREVIEW_BYTES))}` : undefined;
+
+    // A slice would keep the whole value in memory, so its characters are copied.
+    const excerpt = at > LEAD ? `…${showText([...content.slice(at - LEAD, at + PREVIEW_BYTES)].join(''))}` : undefined;
     return at >= 0 || isNamed(key, text.toLowerCase())
       ? [{ key, pair, preview: glance(key, value, PREVIEW_BYTES, excerpt) }]
       : [];

@@ -1,7 +1,7 @@
 import { call, range, stream, writeIfUnchanged } from '../parts/api.js';
 import { fromParameter, show, toBase64, toBytes, toHexId, toParameter } from '../parts/bytes.js';
 import { drawCalls } from '../parts/calls.js';
-import { told } from '../parts/command.js';
+import { commandOf, toldChange, toldPage } from '../parts/command.js';
 import { facts, fill, h, repeat } from '../parts/dom.js';
 import { drawEditor, reopen } from '../parts/editor.js';
 import { giveTimeToLive, makePermanent, revoke } from '../parts/expiry.js';
@@ -40,7 +40,7 @@ export async function view(frame, parameters, signal) {
       exportButton('Export its folder', folderOf(key, toBytes(separator)), signal),
     ),
   );
-  told('get', key, ...(wanted ? [`--rev=${wanted}`] : []));
+  toldPage('get', key, ...(wanted ? [`--rev=${wanted}`] : []));
   let revision = wanted;
   const reading = range(key, { revision, signal }).catch((error) => {
     if (!error.message.includes('has been compacted')) {
@@ -180,7 +180,7 @@ async function remove(key, seen) {
 
   const { done } = await writeIfUnchanged(key, seen.modified, { request_delete_range: { key: toBase64(key) } });
   if (done) {
-    told('del', key);
+    toldChange(commandOf(['del', key]));
     notify('The key was deleted. Its history is there until it is compacted.');
   } else {
     notify('Somebody has written to the key meanwhile: look again before you delete it.', 'error');

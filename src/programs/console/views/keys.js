@@ -1,6 +1,6 @@
 import { call, range } from '../parts/api.js';
 import { counted, endOfPrefix, fromParameter, show, toBase64, toBytes, toParameter } from '../parts/bytes.js';
-import { told } from '../parts/command.js';
+import { commandOf, toldChange, toldPage } from '../parts/command.js';
 import { fill, h, whenSeen } from '../parts/dom.js';
 import { exportButton } from '../parts/export.js';
 import { faultView } from '../parts/fault.js';
@@ -45,7 +45,7 @@ export async function view(page, parameters, signal) {
       h('a', { class: 'button', href: link('changes', { prefix: state.prefix }) }, 'Changes'),
       exportButton('Export', prefix, signal),
       !isReadOnly && h('a', { class: 'button', href: link('import', { prefix: state.prefix }) }, 'Import'),
-      !isReadOnly && prefix.length > 0 && moveButtons(prefix, { isFolder: true, separator }),
+      !isReadOnly && prefix.length > 0 && moveButtons(prefix, { isFolder: true, separator, filter: state.filter }),
       !isReadOnly && h('button', { onclick: () => removeAll(prefix, state.filter) }, 'Delete all'),
       !isReadOnly && h('button', { class: 'main', onclick: () => create(prefix) }, 'New key'),
     ),
@@ -60,7 +60,7 @@ export async function view(page, parameters, signal) {
     listing,
   );
 
-  told('get', '--prefix', ...(state.filter && state.values ? [] : ['--keys-only']), prefix);
+  toldPage('get', '--prefix', ...(state.filter && state.values ? [] : ['--keys-only']), prefix);
   const counting = range(prefix, { end: endOfPrefix(prefix), countOnly: true, signal }).then(
     ({ count }) => ((bar.max = count || 1), fill(total, counted(count, 'key'))),
     () => {}, // The list says why.
@@ -259,7 +259,7 @@ async function remove(prefix, end, revision) {
     success: [{ request_delete_range: keys }],
   });
   if (answer.succeeded) {
-    told('del', '--prefix', prefix);
+    toldChange(commandOf(['del', '--prefix', prefix]));
     notify(`${Number(answer.responses[0].response_delete_range.deleted ?? 0).toLocaleString('en')} keys were deleted.`);
     redraw();
   } else {

@@ -1,6 +1,6 @@
 import { preview, show, toHex, toParameter } from '../parts/bytes.js';
 import { notesView } from '../parts/calls.js';
-import { told } from '../parts/command.js';
+import { toldPage } from '../parts/command.js';
 import { fill, h, repeat } from '../parts/dom.js';
 import { revoke } from '../parts/expiry.js';
 import { LeaseReader } from '../parts/leases.js';
@@ -67,7 +67,7 @@ export async function view(page, parameters, signal) {
   const notes = h('div');
   const [previous, next] = ['Previous', 'Next'].map((title) => h('a', { class: 'button', hidden: true }, title));
   fill(page, head, fault, notes, queues.element, leases.element, h('div', { class: 'buttons' }, previous, next));
-  told('lease', 'list');
+  toldPage('lease', 'list');
   let mayList = true;
   const refuse = (/** @type {import('../parts/api.js').ApiError} */ error) => {
     mayList = error.code !== 7;

@@ -51,16 +51,21 @@ function editorTables(editor) {
     const title = `Revoke ${text} from ${showText(holder)}`;
     return h('span', {}, h('bdi', {}, text), h('button', { class: 'plain', title, 'aria-label': title, onclick }, '×'));
   };
-  const userRow = (/** @type {[string, string[]]} */ [name, held]) =>
-    accountRow(
+  const userRow = (/** @type {[string, string[]]} */ [name, held]) => {
+    // While authentication is on, the cluster keeps the user root and its role.
+    const isKept = editor.isEnforced && name === 'root';
+    return accountRow(
       name,
-      held.map((role) => grant(showText(role), name, () => editor.revokeRole(name, role))),
+      held.map((role) =>
+        isKept && role === 'root' ? h('span', {}, role) : grant(showText(role), name, () => editor.revokeRole(name, role)),
+      ),
       [
         action('Grant a role', () => editor.grantRole(name)),
         action('Set password', () => editor.setPassword(name)),
-        action('Delete', () => editor.deleteUser(name)),
+        ...(isKept ? [] : [action('Delete', () => editor.deleteUser(name))]),
       ],
     );
+  };
   const roleRow = (/** @type {string} */ role) => {
     const remove = action('Delete', () => editor.deleteRole(role));
     const held = permissions.filter((each) => each.role === role);

@@ -174,10 +174,11 @@ public sealed class ConsoleTests
     private static async Task WorkAsync(string program, string host)
     {
         await ConsoleBrowser.RequireAsync();
-        await using TestCluster cluster = await TestCluster.StartAsync([program], "--bcrypt-cost=4", "--max-txn-ops=40");
+        await using TestCluster cluster = await TestCluster.StartAsync([program], "--bcrypt-cost=4", "--max-txn-ops=40",
+            "--quota-backend-bytes=40000000");
         await RunAsync(cluster, $"enableAuthentication {host}", "previews", "largeValues", "search", "brokenJson", "newBinaryKey",
             "moveKey", "moveFolder", "moveLargeFolder", "importFile", "timeToLive", "revokeLease", "accounts", "ownAccess",
-            "readOnlyWork");
+            "doubleClick", "readOnlyWork", $"noRoomToMove {host}");
     }
 
     private static async Task PutAsync(Connection connection, string key, byte[] value) => await connection.Kv.PutAsync(

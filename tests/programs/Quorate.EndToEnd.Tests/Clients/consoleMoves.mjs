@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { base64, button, call, open, picture, put, shownCommand } from './consoleBrowser.mjs';
-import { grant, keysOf, MARKUP, notice, numbered, openAs, putAll, runAsUser, runShown, stored, visit } from './consoleWork.mjs';
+import { grant, keysOf, MARKUP, notice, numbered, openAs, putAll, runAsUser, runShown } from './consoleWork.mjs';
+import { sendTwice, stored, visit } from './consoleWork.mjs';
 
 /** Returns the dialog, which then shows the plan or an error. */
 async function plan(page, action, name) {
@@ -35,6 +36,7 @@ export async function moveKey() {
   await plan(page, 'Rename…', '/elsewhere');
   await dialog.getByText('permission denied').waitFor();
   await button(dialog, 'Cancel').click();
+  await sendTwice(page, '**/v3/kv/txn');
   await button(await plan(page, 'Rename…', '/w/one/\\xfeü'), 'Rename').click();
   await notice(page, 'Renamed 1 key.');
   const renamed = { taken: 'theirs', '\xfe\xc3\xbc': `${MARKUP}@${lease}` };
@@ -86,8 +88,9 @@ export async function moveFolder() {
   assert.equal(await put('/w/other', ''), before + 2);
 
   await putAll({ '/w/staging/\xfe': 'by command' });
-  const command = (await shownCommand(page, 'del')).replace(' import ', ' import --yes ');
-  await inFolder(async (folder) => runAsUser(`cd ${folder} && ${command}`));
+  await putAll({ '/w/prod/\xfe': 'leased' }, lease);
+  await page.getByRole('link', { name: 'own', exact: true }).waitFor();
+  runAsUser((await page.locator('#commands > code').textContent()).replace(' import ', ' import --yes '));
   assert.deepEqual([await stored('/w/staging/'), (await stored('/w/prod/'))['\xfe']], [{}, 'by command']);
 }
 
@@ -134,6 +137,7 @@ export async function moveLargeFolder() {
   assert.equal(Object.keys(await stored('/w/from/'))[0], '0015');
   assert.match(await interrupted('request_delete_range', () => 'lost'), /One more transaction may have been written/);
 
+  await sendTwice(page, '**/v3/kv/txn');
   await button(await plan(page, 'Rename…', '/w/to/'), 'Rename').click();
   await notice(page, 'Renamed 70 keys.');
   assert.deepEqual([await stored('/w/from/'), await stored('/w/to/')], [{}, content]);
@@ -177,6 +181,7 @@ export const importFile = () =>
     const command = (await shownCommand(page, 'import')).replace(' import ', ' import --dry-run ');
     assert.ok(runAsUser(`cd ${folder} && ${command}`).includes(counts));
 
+    await sendTwice(page, '**/undo/write');
     await button(page, 'Import').click();
     await put('/w/in/raced', 'theirs');
     await button(page.getByRole('dialog'), 'Import').click();
@@ -199,7 +204,7 @@ export const importFile = () =>
       ['ends too early', text.slice(0, -5)],
       ['permission denied', text.replaceAll('/w/out/', '/w').replace(/.*keyBase64.*/, '')],
       ['is too large for a transaction', text.replace('"file"', `"${'x'.repeat(1_700_000)}"`)],
-      ['This console imports at most', ' '.repeat(34e6)],
+      ['This console imports at most', ' '.repeat(17e6)],
       ['Keys: 4 to create', Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le')],
     ];
     for (const [index, [expected, content]] of outcomes.entries()) {
@@ -214,5 +219,22 @@ export const importFile = () =>
 export async function tooLargeToMove() {
   const dialog = await plan(await open('keys?prefix=/many/'), 'Rename…', '/more/');
   await dialog.getByText('at most 10,000 keys').waitFor();
-  assert.match(await dialog.locator('pre').textContent(), / import many.json --dest-prefix=\/more\/ .* del --prefix \/many\//);
+  assert.match(await dialog.locator('pre').textContent(), / import --dest-prefix=\/more\/ .* del --prefix \/many\//);
+}
+
+/** Copies that would stop halfway, at the member's quota of 40 MB or at a limit of Quorate, are not begun. */
+export async function noRoomToMove(host) {
+  for (let number = 0; number < 12; number++) {
+    await put(`/w/large/c/${number}`, 'v'.repeat(1e6));
+  }
+
+  const page = await openAs('ann', 'keys?prefix=/w/large/');
+  await (await plan(page, 'Rename…', '/w/larger/')).getByText('of its quota of 40 MB').waitFor();
+  await button(page, 'Cancel').click();
+  if (host === 'member') {
+    const limits = [{ kind: 'KEYS', subject: base64('/w/small/'), max: 129 }];
+    await call('/v3/limit/set', { limits });
+    const root = await openAs('root', 'keys?prefix=/w/large/a');
+    await (await plan(root, 'Copy to…', '/w/small/a')).getByText('limited to 129 keys, and would have 130').waitFor();
+  }
 }

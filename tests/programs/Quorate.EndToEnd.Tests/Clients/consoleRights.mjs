@@ -1,7 +1,8 @@
 // Times to live, the revocation of leases, and changes to users and roles.
 import assert from 'node:assert/strict';
 import { base, base64, button, call, open, put, row, serve, shownCommand } from './consoleBrowser.mjs';
-import { grant, keysOf, MARKUP, notice, openAs, PASSWORD, putAll, runAsUser, runShown, stored, visit } from './consoleWork.mjs';
+import { grant, keysOf, MARKUP, notice, openAs, PASSWORD, putAll, runAsUser, runShown } from './consoleWork.mjs';
+import { sendTwice, stored, visit } from './consoleWork.mjs';
 
 const leaseCount = async () => ((await call('/v3/lease/leases', {})).leases ?? []).length;
 
@@ -27,8 +28,21 @@ export async function timeToLive() {
   assert.deepEqual([await granted(), await leaseCount()], [[MARKUP, undefined], leases]);
 
   await page.locator('.value', { hasText: MARKUP }).waitFor();
+  const granting = new Promise((resolve) => page.route('**/v3/lease/grant', resolve, { times: 1 }));
   await expire();
+  await button(dialog, 'Cancel').click();
+  await page.locator('dialog').waitFor({ state: 'detached' });
+  await Promise.all([page.waitForResponse('**/v3/lease/revoke'), (await granting).continue()]);
+  assert.deepEqual([await granted(), await leaseCount()], [[MARKUP, undefined], leases]);
+
+  await page.route('**/v3/kv/txn', async (route) => (await route.fetch(), route.fulfill({ status: 504 })), { times: 1 });
+  await expire();
+  await notice(page, 'may or may not expire');
   await page.getByText('of 2 h left').waitFor();
+  await sendTwice(page, '**/v3/kv/txn');
+  await expire();
+  await notice(page, 'The key expires at');
+  await page.getByText('version 4').waitFor();
   assert.deepEqual(await granted(), [MARKUP, '7200']);
   const command = await shownCommand(page, 'lease grant');
 
@@ -186,12 +200,34 @@ export async function ownAccess() {
   assert.equal((await call('/v3/auth/user/get', { name: 'admin' })).roles, undefined);
 }
 
+/** The second half of a double click does not answer a dialog whose button appears under the pointer. The page's clock stands. */
+export async function doubleClick() {
+  await put('/w/clicked', '1');
+  const page = await openAs('ann', 'key?key=/w/clicked');
+  const dialog = page.getByRole('dialog');
+  await button(page, 'Delete').click();
+  const { x, y } = await button(dialog, 'Delete').boundingBox();
+  await page.keyboard.press('Escape');
+  await page.locator('dialog').waitFor({ state: 'detached' });
+  await button(page, 'Delete').evaluate(
+    (element, style) => Object.assign(element.style, style),
+    { position: 'fixed', left: `${x}px`, top: `${y}px`, zIndex: 9 },
+  );
+  await page.clock.install();
+  await page.clock.pauseAt(Date.now() + 3600_000);
+  await page.mouse.dblclick(x + 10, y + 10);
+  await page.clock.resume();
+  await button(dialog, 'Cancel').click();
+  assert.equal((await stored('/w/')).clicked, '1');
+}
+
 /** The page does not know the name in a certificate, so it asks before any user loses the role root. */
 export async function ownCertificate(...flags) {
   const page = await open('users', { from: await serve(`--endpoints=${base}`, ...flags) });
   await button(account(page, 'Users', 'client'), 'Delete').click();
-  await button(page.getByRole('dialog'), 'Delete').click();
   await page.getByText('Your certificate or token may be that of client.').waitFor();
+  await button(page.getByRole('dialog'), 'Delete').click();
+  await page.getByText('Give up your own access?').waitFor();
 }
 
 /** A read-only console previews and searches, and offers nothing that writes. */

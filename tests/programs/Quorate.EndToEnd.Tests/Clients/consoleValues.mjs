@@ -21,26 +21,31 @@ export async function previews() {
     '/w/see/markup': MARKUP,
     '/w/see/\xff': '\xfe\x00',
     '/w/see/copied': '{"apiVersion":"v1","data":{"a":"hunter2"},"kind":"Secret"}',
+    '/w/see/encoded': 'k8s\0\n\x0c\n\x02v1\x12\x06Secret\x12\x09\x12\x07hunter2',
     '/w/see/secrets/default/db': 'hunter2',
+    '/w/see/url': 'postgres://app:hunter2@db',
   });
   const page = await openAs('ann', 'keys?prefix=/w/none/');
   const reads = valueReads(page);
   await visit(page, 'keys?prefix=/w/see/&flat=1');
-  for (const text of [`markup${MARKUP}`, '\\xff\\xfe\\x00', 'copiedsecret, not shown', 'default/dbsecret, not shown']) {
+  for (const text of [`markup${MARKUP}`, '\\xff\\xfe\\x00', 'copiedsecret, not shown', 'encodedsecret, not shown']) {
     await item(page, text).waitFor();
   }
 
-  assert.equal(reads.length, 3);
+  await item(page, 'default/dbsecret, not shown').waitFor();
+  await button(item(page, 'url'), 'may be a credential: show').click();
+  await item(page, 'app:hunter2@db').waitFor();
+  assert.equal(reads.length, 5);
   await visit(page, 'watch?prefix=/w/see/&revision=1');
-  await page.locator('.events li').nth(3).waitFor();
+  await page.locator('.events li').nth(5).waitFor();
   assert.doesNotMatch(await page.innerText('main'), /hunter2/);
   await visit(page, 'keys?prefix=/w/see/&filter=HUNTER&values=1');
-  await page.getByText(/^2 of 4 keys have “HUNTER”$/).waitFor();
-  assert.deepEqual(await page.locator('.preview').allTextContents(), ['secret, not shown', 'secret, not shown']);
+  await page.getByText(/^4 of 6 keys have “HUNTER”$/).waitFor();
+  assert.deepEqual(await page.locator('.preview').allTextContents(), [...Array(3).fill('secret, not shown'), 'may be a credential: show']);
 
   await page.getByLabel('Previews').uncheck();
   const later = await openAs('ann', 'keys?prefix=/w/see/&filter=img&values=1', { storageState: await page.context().storageState() });
-  assert.equal(await item(later, 'markup').locator('.preview').textContent(), '');
+  assert.equal(await item(later, 'markup').locator('.preview').textContent(), 'previews are off: show');
 }
 
 /** Large values cost a few reads until the user asks for more, and a search drops a page that has too many of them. */
@@ -63,7 +68,7 @@ export async function largeValues() {
   await page.getByText(/^1 of 144 keys have “end17”$/).waitFor();
   assert.match(await item(page, 'b/17').locator('.preview').textContent(), /^…\.{20}end17$/);
   const limits = reads.filter(({ limit }) => limit).map(({ limit }) => Number(limit));
-  assert.deepEqual(limits.slice(0, 11), [1, 2, 4, 8, 16, 32, 64, 128, 8, 2, 1]);
+  assert.deepEqual(limits.slice(0, 11), [1, 2, 4, 8, 16, 32, 64, 64, 4, 4, 1]);
 }
 
 /** A search can be stopped and continued, does not see later writes, and says so if a compaction cuts it short. */

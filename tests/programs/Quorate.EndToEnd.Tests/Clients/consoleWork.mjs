@@ -72,3 +72,6 @@ export async function notice(page, hasText) {
   const found = page.locator('.notice', { hasText });
   await found.evaluate((element) => element.remove());
 }
+
+/** Has the page's requests applied twice, as when the browser resends one whose connection has closed. */
+export const sendTwice = (page, url) => page.route(url, async (route) => (await route.fetch(), route.continue()));
