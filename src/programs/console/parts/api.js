@@ -332,7 +332,7 @@ export async function range(key, { end, limit, revision, keysOnly, countOnly, ma
  * @param {Uint8Array} key
  * @param {number} modified The revision of the value that was seen; 0 for none.
  * @param {{ request_put?: Record<string, unknown>, request_delete_range?: object }} operation The request to make then.
- * @returns {Promise<{ done: boolean, revision: number, now: KeyValue | null }>} Else what is there now.
+ * @returns {Promise<{ done: boolean, revision: number, now: KeyValue | null }>} With what is there if the condition failed.
  */
 export async function writeIfUnchanged(key, modified, operation) {
   const name = toBase64(key);

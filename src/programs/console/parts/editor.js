@@ -142,7 +142,7 @@ async function write(place, key, seen, value, form) {
   const { done, revision, now } = await writeIfUnchanged(key, seen?.modified ?? 0, put);
   if (done) {
     toldPut(key, value, put.request_put.ignore_lease);
-    notify(`Saved at revision ${revision}.`);
+    notify(now ? `The key already has this value, since revision ${revision}.` : `Saved at revision ${revision}.`);
     reopen(key);
     return;
   }

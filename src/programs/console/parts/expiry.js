@@ -72,7 +72,8 @@ export async function makePermanent(seen) {
     return;
   }
 
-  if ((await attach(seen, '0')).done) {
+  const { done, now } = await attach(seen, '0');
+  if (done && (!now || compare(now.value, seen.value) === 0)) {
     toldChange(commandOf(['put', '--ignore-value', seen.key]));
     notify('The key no longer expires.');
   } else {
@@ -114,9 +115,10 @@ export async function revoke(ID) {
 
   const now = await readKeys(ID);
   if (now.length === shown.length && now.every((key, index) => compare(key, shown[index]) === 0)) {
-    await call('/v3/lease/revoke', { ID });
+    // If the lease is not found, it has just expired, or the browser has sent the request twice.
+    await call('/v3/lease/revoke', { ID }).catch((error) => /lease not found/.test(error.message) || Promise.reject(error));
     toldChange(commandOf(['lease', 'revoke', id]));
-    notify(`The lease was revoked, with ${counted(now.length, 'key')}.`);
+    notify(`The lease has ended, with ${counted(now.length, 'key')}.`);
   } else {
     notify('The lease has other keys now. It was not revoked: look again.', 'error');
   }

@@ -20,7 +20,7 @@ import { MOST_RESPONSE_BYTES, scan } from './scan.js';
  * @property {string | Node} preview Of the destination's value.
  *
  * @typedef {Move & { revision: number, steps: Step[] }} Plan
- * @typedef {{ copied: number, deleted: number, isDeleting: boolean, revision: number }} Progress With the last write's revision.
+ * @typedef {{ copied: number, deleted: number, revision: number }} Progress With the last write's revision.
  */
 
 /** A plan is held in the browser's memory. */
@@ -128,7 +128,7 @@ export async function writeAtOnce({ from, isFolder, isRename, revision, steps })
  * @param {AbortSignal} signal Stops the work between two transactions, so that the progress is exact.
  */
 export async function writeInBatches(plan, report, signal) {
-  const progress = { copied: 0, deleted: 0, isDeleting: false, revision: plan.revision };
+  const progress = { copied: 0, deleted: 0, revision: plan.revision };
   await readAgain(plan, signal, (now, planned) => now.modified === planned.modified);
   await inBatches(plan.steps.filter(needsCopy), signal, async (batch) => {
     progress.revision = await commit(batch, { copies: true });
@@ -137,8 +137,6 @@ export async function writeInBatches(plan, report, signal) {
   });
   if (plan.isRename) {
     const verified = await readAgain(plan, signal, (now) => !needsCopy(now));
-    progress.isDeleting = true;
-    report(progress);
     await inBatches(verified, signal, async (batch) => {
       progress.revision = await commit(batch, { deletes: true });
       progress.deleted += batch.length;
@@ -205,7 +203,7 @@ async function commit(steps, { copies, deletes }, further = []) {
       ]),
     );
   const areGone = () => holds(steps.map(({ source }) => isUnchanged({ key: source.key, modified: 0 })));
-  if (!succeeded && !((await areCopied()) && (!deletes || (await areGone())))) {
+  if (!succeeded && !((deletes ? await areGone() : steps.some(needsCopy)) && (await areCopied()))) {
     throw new ChangedError();
   }
 

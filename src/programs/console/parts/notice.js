@@ -2,7 +2,7 @@ import { showLines } from './bytes.js';
 import { fill, h } from './dom.js';
 import { clusterView } from './identity.js';
 
-/** A click that follows another within this time and distance is the second half of a double click or tap. */
+/** For this time after a dialog has opened, it ignores a click within this distance of the previous one. */
 const DOUBLE_CLICK_MS = 500;
 const DOUBLE_CLICK_PIXELS = 20;
 
@@ -11,12 +11,12 @@ let lastPress;
 addEventListener('pointerdown', (event) => (lastPress = event), { capture: true });
 
 /**
- * Keeps a double click from answering the dialog that its first click has opened. Only controls near the pointer wait.
+ * Keeps a double click, or an impatient second one, from answering the dialog that the first click has opened.
  *
  * @param {HTMLDialogElement} dialog
  */
 function ignoreSecondClick(dialog) {
-  if (!lastPress || performance.now() - lastPress.timeStamp > DOUBLE_CLICK_MS) {
+  if (!lastPress) {
     return;
   }
 

@@ -26,7 +26,8 @@ const isSecret = (value) =>
   kubernetesObject(value)?.kind === 'Secret' || /^k8s:enc:|kind.{1,6}Secret/s.test(singleBytes.decode(value));
 
 /** The signs of a credential in a key or a value. They are often wrong, so a click shows such a preview. */
-const CREDENTIAL = /secret|passw|token|credential|private.?key|api.?key|\.key$|:\/\/[^\s/:]{0,99}:[^\s/@]{1,999}@/i;
+const CREDENTIAL =
+  /secret|passw|pwd|[\W_]pass\b|token|credential|private.?key|api.?key|\.key$|:\/\/[^\s/:]{0,99}:[^\s/@]{1,999}@/i;
 
 /**
  * What a list may show of a value.

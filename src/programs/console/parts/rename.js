@@ -146,8 +146,10 @@ const isLeased = ({ source }) => source.lease !== '0';
  */
 function confirmPlan(plan, isAtomic) {
   const { steps } = plan;
-  const overwritten = steps.filter(({ action }) => action === 'overwrite');
-  const shown = [...overwritten, ...steps.filter(({ action }) => action !== 'overwrite')].slice(0, SHOWN_STEPS);
+  const [overwritten, created, kept] = ['overwrite', 'create', 'keep'].map((kind) =>
+    steps.filter(({ action }) => action === kind),
+  );
+  const shown = [...overwritten, ...created, ...kept].slice(0, SHOWN_STEPS);
   const consent = h('input', { type: 'checkbox' });
   const verb = verbOf(plan);
   return ask(`${verb} ${counted(steps.length, 'key')}?`, (/** @type {(result: boolean | null) => void} */ close) => {
@@ -161,6 +163,7 @@ function confirmPlan(plan, isAtomic) {
     return [
       h('ol', { class: 'events plan', tabindex: 0 }, shown.map(stepView)),
       steps.length > shown.length && h('p', {}, `and ${counted(steps.length - shown.length, 'further key')}`),
+      kept.length > 0 && h('p', {}, `Copies that are there already: ${kept.length.toLocaleString('en')}.`),
       ...notesOn(plan, isAtomic).map((text) => h('p', {}, text)),
       !isHarmless && h('label', { class: 'check consent' }, consent, `Overwrite ${counted(overwritten.length, 'existing key')}`),
       h('div', { class: 'buttons' }, h('button', { autofocus: true, onclick: () => close(null) }, 'Cancel'), button),
@@ -205,7 +208,7 @@ function notesOn({ to, isRename, steps }, isAtomic) {
  */
 async function followBatches(plan) {
   const stop = new AbortController();
-  let progress = { copied: 0, deleted: 0, isDeleting: false, revision: 0 };
+  let progress = { copied: 0, deleted: 0, revision: 0 };
   const counts = () => `Copied: ${counted(progress.copied, 'key')}. Deleted: ${progress.deleted.toLocaleString('en')}.`;
   const state = h('p', { role: 'status' }, 'Checking the plan…');
   const report = (/** @type {typeof progress} */ now) => ((progress = now), fill(state, counts()));
@@ -232,8 +235,8 @@ async function followBatches(plan) {
     return false;
   }
 
-  // Once a source may be deleted, its copy is all that is left of it, so taking the copies back is no longer offered.
-  const mayUndo = progress.copied > 0 && !progress.isDeleting;
+  // Anybody may finish a rename, even while this dialog is open. Its copies are then all that is left, so it offers no undo.
+  const mayUndo = progress.copied > 0 && !plan.isRename;
   const href = link('undo', { prefix: toParameter(plan.to), revision: plan.revision, until: progress.revision });
   await ask('This is not finished', (close) => [
     h('p', { class: 'fault' }, cause),

@@ -7,7 +7,7 @@ import { startsWith } from './folders.js';
 
 /** The bytes that a revision takes beside its key and value, at most. */
 const OVERHEAD = 64;
-const HALF_PAGE = 2048;
+const PAGE = 4096;
 
 /**
  * Says why some puts would stop halfway. A limit or quota that the member does not report is not checked.
@@ -21,9 +21,7 @@ export async function findLackOfRoom(puts) {
     (name) => series(text, name)[0]?.value ?? 0,
   );
 
-  // The leaves of the database are partly empty, and take whole pages. The estimate errs on the high side, because exceeding the
-  // quota would stop the writes of the whole cluster.
-  const stored = sum(puts, (put) => 1.1 * (sizeOf(put) + Math.min(sizeOf(put), HALF_PAGE)));
+  const stored = sum(puts, storedSizeOf);
   if (stored > 0 && quota > 0 && used + stored >= quota) {
     return `The copies may need ${size(stored)}, and the database uses ${size(used)} of its quota of ${size(quota)}.`;
   }
@@ -40,6 +38,17 @@ export async function findLackOfRoom(puts) {
 
 /** @param {Put} put */
 const sizeOf = ({ key, value }) => OVERHEAD + key.length + value.length;
+
+/**
+ * As in UndoCapacityCheck.cs: a leaf takes whole pages, holds at least two rows, and is filled to 90%. The estimate errs on the
+ * high side, because exceeding the quota would stop the writes of the whole cluster.
+ *
+ * @param {Put} put
+ */
+function storedSizeOf(put) {
+  const rows = Math.max(2, Math.floor((0.9 * PAGE) / sizeOf(put)));
+  return (1.05 * PAGE * (Math.floor((rows * sizeOf(put)) / PAGE) + 1)) / rows;
+}
 
 /** @type {(puts: Put[], cost: (put: Put) => number) => number} */
 const sum = (puts, cost) => puts.reduce((total, put) => total + cost(put), 0);

@@ -257,10 +257,14 @@ async function remove(prefix, end, revision) {
   const answer = await call('/v3/kv/txn', {
     compare: [{ ...keys, target: 'MOD', result: 'LESS', mod_revision: String(revision + 1) }],
     success: [{ request_delete_range: keys }],
+    failure: [{ request_range: { ...keys, max_create_revision: String(revision), limit: '1', keys_only: true } }],
   });
-  if (answer.succeeded) {
+
+  // If the browser has sent the request twice, the first attempt has deleted the keys, and others may have been created since.
+  const [{ response_delete_range: deletion, response_range: remaining }] = answer.responses;
+  if (answer.succeeded || !remaining.kvs?.length) {
     toldChange(commandOf(['del', '--prefix', prefix]));
-    notify(`${Number(answer.responses[0].response_delete_range.deleted ?? 0).toLocaleString('en')} keys were deleted.`);
+    notify(deletion?.deleted ? `${Number(deletion.deleted).toLocaleString('en')} keys were deleted.` : 'These keys are gone.');
     redraw();
   } else {
     notify('Somebody has written to these keys meanwhile. Nothing was deleted: look again.', 'error');

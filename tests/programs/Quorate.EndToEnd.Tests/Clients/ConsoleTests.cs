@@ -178,7 +178,7 @@ public sealed class ConsoleTests
             "--quota-backend-bytes=40000000");
         await RunAsync(cluster, $"enableAuthentication {host}", "previews", "largeValues", "search", "brokenJson", "newBinaryKey",
             "moveKey", "moveFolder", "moveLargeFolder", "importFile", "timeToLive", "revokeLease", "accounts", "ownAccess",
-            "doubleClick", "readOnlyWork", $"noRoomToMove {host}");
+            "doubleClick", "resentDeletion", "readOnlyWork", $"noRoomToMove {host}");
     }
 
     private static async Task PutAsync(Connection connection, string key, byte[] value) => await connection.Kv.PutAsync(

@@ -49,6 +49,12 @@ export async function moveKey() {
     await dialog.getByText('Their copies have none').waitFor();
     await answer(page, 'Copy', 'Copied 1 key.');
     assert.deepEqual(await stored('/w/one/'), { ...renamed, copy: MARKUP });
+
+  // A destination that was equal to its source before does not pass for a copy of the changed source.
+  await put('/w/one/taken', MARKUP);
+  await (await plan(page, 'Copy to…', '/w/one/taken')).getByText('Copies that are there already: 1.').waitFor();
+  await put('/w/one/copy', 'changed');
+  await answer(page, 'Copy', 'Nothing was changed.');
 }
 
 /** A small folder moves in one revision, and not at all if it has gained or lost a key since the plan. */
@@ -118,6 +124,7 @@ export async function moveLargeFolder() {
         await redrawn(page, () => button(dialog, 'Rename').click());
         await dialog.getByText('No key is lost.').waitFor();
         const text = await dialog.innerText();
+    assert.doesNotMatch(text, /Undo/);
         await button(dialog, 'Close').click();
         await page.unroute('**/v3/kv/txn');
         return text;
@@ -128,11 +135,11 @@ export async function moveLargeFolder() {
     await answer(page, 'Rename', 'Nothing was changed.');
     assert.deepEqual(await stored('/w/to/'), {});
 
-    assert.match(await interrupted('request_put', () => put('/w/to/0000', 'damaged')), /Copied: 100 keys. Deleted: 0.*Undo the/s);
+    assert.match(await interrupted('request_put', () => put('/w/to/0000', 'damaged')), /Copied: 100 keys. Deleted: 0/);
     assert.deepEqual(await stored('/w/from/'), content);
 
     const removeCopy = () => call('/v3/kv/deleterange', { key: base64('/w/to/0020') });
-    assert.doesNotMatch(await interrupted('request_delete_range', removeCopy), /Undo the/);
+    assert.match(await interrupted('request_delete_range', removeCopy), /Deleted: 15/);
     assert.equal(Object.keys(await stored('/w/from/'))[0], '0015');
     assert.match(await interrupted('request_delete_range', () => 'lost'), /One more transaction may have been written/);
 

@@ -68,7 +68,8 @@ export async function revokeLease() {
     await put('/w/lease/unseen', '', own);
     await answer(page, 'Revoke and delete 3 keys', 'It was not revoked');
     await button(page, 'Revoke its lease…').click();
-    await button(dialog, 'Revoke and delete 4 keys').click();
+    await sendTwice(page, '**/v3/lease/revoke');
+  await answer(page, 'Revoke and delete 4 keys', 'The lease has ended');
     await page.getByText('This key does not exist.').waitFor();
     assert.deepEqual(await stored('/w/lease/'), { shared: `@${shared}` });
 
@@ -201,8 +202,8 @@ export async function ownAccess() {
 
 /** The second half of a double click does not answer a dialog whose button appears under the pointer. The page's clock stands. */
 export async function doubleClick() {
-    await put('/w/clicked', '1');
-    const page = await openAs('ann', 'key?key=/w/clicked');
+    await put('/w/click/key', '1');
+    const page = await openAs('ann', 'key?key=/w/click/key');
     const dialog = page.getByRole('dialog');
     await button(page, 'Delete').click();
     const { x, y } = await button(dialog, 'Delete').boundingBox();
@@ -216,10 +217,29 @@ export async function doubleClick() {
     });
     await page.clock.install();
     await page.clock.pauseAt(Date.now() + 3600_000);
-    await page.mouse.dblclick(x + 10, y + 10);
+  
+  // The fake clock gives an event its time only when that is first read.
+  await page.evaluate(() => addEventListener('pointerdown', (event) => event.timeStamp));
+  await page.mouse.move(x + 10, y + 10);
+  await page.mouse.down();
+
+  // The dialog opens long after the press, as when it has to wait for the cluster.
+  await page.clock.runFor(5000);
+  await page.mouse.up();
+  await page.mouse.dblclick(x + 10, y + 10);
     await page.clock.resume();
     await button(dialog, 'Cancel').click();
-    assert.equal((await stored('/w/')).clicked, '1');
+    assert.equal((await stored('/w/click/')).key, '1');
+}
+
+/** A deletion that the browser sends twice is reported as done, even if a key has been created in between. */
+export async function resentDeletion() {
+  await put('/w/twice/old', '');
+  const page = await openAs('ann', 'keys?prefix=/w/twice/');
+  await page.route('**/v3/kv/txn', async (route) => (await route.fetch(), await put('/w/twice/new', ''), route.continue()));
+  await button(page, 'Delete all').click();
+  await answer(page, 'Delete', 'These keys are gone.');
+  assert.deepEqual(await stored('/w/twice/'), { new: '' });
 }
 
 /** The page does not know the name in a certificate, so it asks before any user loses the role root. */
