@@ -20,7 +20,7 @@ import { MOST_RESPONSE_BYTES, scan } from './scan.js';
  * @property {string | Node} preview Of the destination's value.
  *
  * @typedef {Move & { revision: number, steps: Step[] }} Plan
- * @typedef {{ copied: number, deleted: number, revision: number }} Progress With the last write's revision.
+ * @typedef {{ copied: number, deleted: number }} Progress
  */
 
 /** A plan is held in the browser's memory. */
@@ -128,17 +128,17 @@ export async function writeAtOnce({ from, isFolder, isRename, revision, steps })
  * @param {AbortSignal} signal Stops the work between two transactions, so that the progress is exact.
  */
 export async function writeInBatches(plan, report, signal) {
-  const progress = { copied: 0, deleted: 0, revision: plan.revision };
+  const progress = { copied: 0, deleted: 0 };
   await readAgain(plan, signal, (now, planned) => now.modified === planned.modified);
   await inBatches(plan.steps.filter(needsCopy), signal, async (batch) => {
-    progress.revision = await commit(batch, { copies: true });
+    await commit(batch, { copies: true });
     progress.copied += batch.length;
     report(progress);
   });
   if (plan.isRename) {
     const verified = await readAgain(plan, signal, (now) => !needsCopy(now));
     await inBatches(verified, signal, async (batch) => {
-      progress.revision = await commit(batch, { deletes: true });
+      await commit(batch, { deletes: true });
       progress.deleted += batch.length;
       report(progress);
     });
@@ -187,10 +187,9 @@ const isUnchanged = ({ key, modified }) => equals(key, 'MOD', { mod_revision: St
  * @param {Step[]} steps
  * @param {{ copies?: boolean, deletes?: boolean }} work
  * @param {object[]} [further] Conditions beside those on the steps.
- * @returns {Promise<number>} A revision by which they were written.
  */
 async function commit(steps, { copies, deletes }, further = []) {
-  const { succeeded, header } = await call('/v3/kv/txn', {
+  const { succeeded } = await call('/v3/kv/txn', {
     compare: [...steps.flatMap((step) => [step.source, step].map(isUnchanged)), ...further],
     success: [...(copies ? steps.filter(needsCopy).map(toPut) : []), ...(deletes ? steps.map(toDelete) : [])],
   });
@@ -206,8 +205,6 @@ async function commit(steps, { copies, deletes }, further = []) {
   if (!succeeded && !((deletes ? await areGone() : steps.some(needsCopy)) && (await areCopied()))) {
     throw new ChangedError();
   }
-
-  return Number(header.revision);
 }
 
 /**

@@ -16,7 +16,7 @@ import {
 } from './move.js';
 import { ask, notify } from './notice.js';
 import { findLackOfRoom } from './room.js';
-import { go, link, redraw } from './route.js';
+import { go, redraw } from './route.js';
 
 /**
  * The dialogs that copy or rename a key or a folder: the new name, the plan, and the progress.
@@ -79,7 +79,8 @@ async function move(from, isRename, { isFolder, separator, filter }) {
     const puts = found.steps
       .filter(needsCopy)
       .map(({ source, key, modified }) => ({ key, value: source.value, isNew: !modified }));
-    const lack = !fitsTransaction(found) && (await findLackOfRoom(puts));
+    const deletions = isRename ? found.steps.map(({ source }) => source.key) : [];
+    const lack = !fitsTransaction(found) && (await findLackOfRoom(puts, deletions));
     if (lack) {
       throw new Error(`${lack}${isRename ? ' The old keys are deleted only after all are copied.' : ''}`);
     }
@@ -208,7 +209,7 @@ function notesOn({ to, isRename, steps }, isAtomic) {
  */
 async function followBatches(plan) {
   const stop = new AbortController();
-  let progress = { copied: 0, deleted: 0, revision: 0 };
+  let progress = { copied: 0, deleted: 0 };
   const counts = () => `Copied: ${counted(progress.copied, 'key')}. Deleted: ${progress.deleted.toLocaleString('en')}.`;
   const state = h('p', { role: 'status' }, 'Checking the plan…');
   const report = (/** @type {typeof progress} */ now) => ((progress = now), fill(state, counts()));
@@ -235,19 +236,12 @@ async function followBatches(plan) {
     return false;
   }
 
-  // Anybody may finish a rename, even while this dialog is open. Its copies are then all that is left, so it offers no undo.
-  const mayUndo = progress.copied > 0 && !plan.isRename;
-  const href = link('undo', { prefix: toParameter(plan.to), revision: plan.revision, until: progress.revision });
+  // No undo is offered: anybody may finish a rename while this dialog is open, and the copies are then all that is left.
   await ask('This is not finished', (close) => [
     h('p', { class: 'fault' }, cause),
     h('p', {}, counts(), !isExact && ' One more transaction may have been written.'),
     h('p', {}, `No key is lost. To finish, ${verbOf(plan).toLowerCase()} ${show(plan.from)} to ${show(plan.to)} again.`),
-    h(
-      'div',
-      { class: 'buttons' },
-      h('button', { autofocus: true, onclick: () => close(null) }, 'Close'),
-      mayUndo && h('a', { class: 'button', href, onclick: () => close(null) }, 'Undo the copies…'),
-    ),
+    h('div', { class: 'buttons' }, h('button', { autofocus: true, onclick: () => close(null) }, 'Close')),
   ]);
   return false;
 }

@@ -10,19 +10,20 @@ const OVERHEAD = 64;
 const PAGE = 4096;
 
 /**
- * Says why some puts would stop halfway. A limit or quota that the member does not report is not checked.
+ * Says why some writes would stop halfway. A limit or quota that the member does not report is not checked.
  *
  * @param {Put[]} puts
+ * @param {Uint8Array[]} deletions They follow the puts, and each adds a revision to the database.
  * @returns {Promise<string | undefined>}
  */
-export async function findLackOfRoom(puts) {
+export async function findLackOfRoom(puts, deletions) {
   const [text, { limits = [] }] = await Promise.all([metrics(), call('/v3/limit/list').catch(() => ({}))]);
   const [used, quota] = ['etcd_mvcc_db_total_size_in_use_in_bytes', 'etcd_server_quota_backend_bytes'].map(
     (name) => series(text, name)[0]?.value ?? 0,
   );
 
-  const stored = sum(puts, storedSizeOf);
-  if (stored > 0 && quota > 0 && used + stored >= quota) {
+  const stored = storedSizeOf([...puts.map(sizeOf), ...deletions.map((key) => OVERHEAD + key.length)]);
+  if (puts.length > 0 && quota > 0 && used + stored >= quota) {
     return `The copies may need ${size(stored)}, and the database uses ${size(used)} of its quota of ${size(quota)}.`;
   }
 
@@ -43,11 +44,20 @@ const sizeOf = ({ key, value }) => OVERHEAD + key.length + value.length;
  * As in UndoCapacityCheck.cs: a leaf takes whole pages, holds at least two rows, and is filled to 90%. The estimate errs on the
  * high side, because exceeding the quota would stop the writes of the whole cluster.
  *
- * @param {Put} put
+ * @param {number[]} rows Their sizes, in the order in which they are written.
  */
-function storedSizeOf(put) {
-  const rows = Math.max(2, Math.floor((0.9 * PAGE) / sizeOf(put)));
-  return (1.05 * PAGE * (Math.floor((rows * sizeOf(put)) / PAGE) + 1)) / rows;
+function storedSizeOf(rows) {
+  const pagesOf = (/** @type {number} */ bytes) => Math.floor(bytes / PAGE) + 1;
+  let [pages, leafRows, leafBytes] = [0, 0, 0];
+  for (const row of rows) {
+    if (leafRows >= 2 && leafBytes + row > 0.9 * PAGE) {
+      [pages, leafRows, leafBytes] = [pages + pagesOf(leafBytes), 0, 0];
+    }
+
+    [leafRows, leafBytes] = [leafRows + 1, leafBytes + row];
+  }
+
+  return 1.05 * PAGE * (pages + pagesOf(leafBytes));
 }
 
 /** @type {(puts: Put[], cost: (put: Put) => number) => number} */

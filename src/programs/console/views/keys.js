@@ -264,7 +264,10 @@ async function remove(prefix, end, revision) {
   const [{ response_delete_range: deletion, response_range: remaining }] = answer.responses;
   if (answer.succeeded || !remaining.kvs?.length) {
     toldChange(commandOf(['del', '--prefix', prefix]));
-    notify(deletion?.deleted ? `${Number(deletion.deleted).toLocaleString('en')} keys were deleted.` : 'These keys are gone.');
+    const others = answer.succeeded ? '' : ' Any that you see now have been written since.';
+    notify(
+      deletion?.deleted ? `${Number(deletion.deleted).toLocaleString('en')} keys were deleted.` : `These keys are gone.${others}`,
+    );
     redraw();
   } else {
     notify('Somebody has written to these keys meanwhile. Nothing was deleted: look again.', 'error');

@@ -21,16 +21,16 @@ internal sealed class UndoCapacityCheck(EtcdClient client, IReadOnlyList<LimitIn
     private readonly Growth[] _prefixes =
         [.. limits.Where(limit => limit.Kind is LimitKind.Bytes or LimitKind.Keys).Select(limit => new Growth(limit))];
 
-    private long _bytes;
+    private readonly Leaves _leaves = new();
     private bool _hasPuts;
 
     public static async Task<UndoCapacityCheck> ReadAsync(EtcdClient client, CancellationToken cancellation) =>
         new(client, await IfToldAsync(client.ListLimitsAsync(cancellation)).ConfigureAwait(false) ?? []);
 
-    /// <summary>Counts a step that writes. The steps may come in any order, and are not kept.</summary>
+    /// <summary>Counts a step that writes. The steps should come in the order of their writes, and are not kept.</summary>
     public void Add(UndoStep step)
     {
-        _bytes += StoredSizeOf(step);
+        _leaves.Add(SizeOf(step));
         _hasPuts |= step.Then is not null;
         foreach (Growth growth in _prefixes)
         {
@@ -49,7 +49,7 @@ internal sealed class UndoCapacityCheck(EtcdClient client, IReadOnlyList<LimitIn
             new Maintenance.MaintenanceClient(calls).StatusAsync(new StatusRequest(), options), isRead: true, cancellation))
             .ConfigureAwait(false) is { } status)
         {
-            obstacles.AddRange(CheckQuota(status, status.DbSizeInUse + _bytes));
+            obstacles.AddRange(CheckQuota(status, status.DbSizeInUse + _leaves.Bytes));
         }
 
         return obstacles;
@@ -57,19 +57,6 @@ internal sealed class UndoCapacityCheck(EtcdClient client, IReadOnlyList<LimitIn
 
     private static long SizeOf(UndoStep step) =>
         SpaceTotals.OfRevision(step.Key.Length, step.Then?.Value.Length ?? 0, isLive: true).Bytes;
-
-    /// <summary>
-    /// Estimates the space that a step takes in the database's B+ tree. A leaf of the tree occupies whole pages, holds at least
-    /// two rows, and is filled to 90%. Another 5% is added for the inner nodes. The estimate errs on the high side, because
-    /// exceeding the quota would stop the writes of the whole cluster.
-    /// </summary>
-    private static long StoredSizeOf(UndoStep step)
-    {
-        const int Page = 4096;
-        long row = SizeOf(step);
-        long rows = Math.Max(2, Page * 9 / 10 / row);
-        return ((rows * row / Page) + 1) * Page / rows * 21 / 20;
-    }
 
     private static IEnumerable<string> CheckQuota(StatusResponse status, long needed)
     {
@@ -109,6 +96,35 @@ internal sealed class UndoCapacityCheck(EtcdClient client, IReadOnlyList<LimitIn
             or StatusCode.Unknown)
         {
             return null;
+        }
+    }
+
+    /// <summary>
+    /// Estimates the space that rows take in the database's B+ tree. A leaf of the tree occupies whole pages, holds at least two
+    /// rows, and is filled to 90%. Another 5% is added for the inner nodes. The estimate errs on the high side, because exceeding
+    /// the quota would stop the writes of the whole cluster.
+    /// </summary>
+    private sealed class Leaves
+    {
+        private const int Page = 4096;
+
+        private long _closedPages;
+        private long _openRows;
+        private long _openBytes;
+
+        public long Bytes => (_closedPages + OpenPages) * Page * 21 / 20;
+
+        private long OpenPages => (_openBytes / Page) + 1;
+
+        public void Add(long rowBytes)
+        {
+            if (_openRows >= 2 && _openBytes + rowBytes > Page * 9 / 10)
+            {
+                (_closedPages, _openRows, _openBytes) = (_closedPages + OpenPages, 0, 0);
+            }
+
+            _openRows++;
+            _openBytes += rowBytes;
         }
     }
 

@@ -53,4 +53,18 @@ public sealed class UndoCapacityCheckTests
         Assert.Equal((fits ? 0 : 1, fits), (code, (await etcd.StateAsync()).Length > 0));
         Assert.Equal(!fits, error.Contains("--quota-backend-bytes", StringComparison.Ordinal));
     }
+
+    /// <summary>A small and a large value share a leaf that just exceeds one page.</summary>
+    [Fact]
+    public async Task The_space_of_values_of_unequal_sizes_is_not_underestimated()
+    {
+        await using UndoCluster etcd = await UndoCluster.StartAsync(("quota-backend-bytes", "1800000"));
+        long good = await etcd.PutAsync(
+            [.. Enumerable.Range(0, 240).Select(number => $"/p/{number:D3}={new string('v', number % 2 == 0 ? 100 : 3990)}")]);
+        await etcd.Client.DeleteAsync(KeyRange.Prefix("/p/"));
+        await Eventually.HoldsAsync(async () => (await etcd.Client.GetStatusAsync()).DatabaseSizeInUse > 9e5, () => "no commit");
+        (_, _, string error) = await etcd.RunAsync("undo", "/p/", $"--revision={good}", "--yes");
+        Assert.Contains("--quota-backend-bytes", error, StringComparison.Ordinal);
+        Assert.Equal("", await etcd.StateAsync());
+    }
 }
