@@ -31,6 +31,10 @@ const MOST_BYTES = 50e6;
 const BATCH_KEYS = 63;
 const BATCH_BYTES = 1e6;
 
+/** As in LivePrefixClient.cs, a transaction that a rate limit refuses is sent again for up to 150 seconds. */
+const RATE_LIMIT_PAUSE_MS = 500;
+const MOST_PAUSES = 300;
+
 /** The keys exceed what the page can move. */
 export class TooLargeError extends Error {}
 
@@ -208,25 +212,28 @@ async function commit(steps, { copies, deletes }, further = []) {
 }
 
 /**
- * Sends steps in batches, which become smaller if the cluster refuses one for its size.
+ * Sends steps in batches, which become smaller if the cluster refuses one for its size, and wait for the user's rate limit.
  *
  * @param {Step[]} steps
  * @param {AbortSignal} signal
  * @param {(batch: Step[]) => Promise<void>} send
  */
 async function inBatches(steps, signal, send) {
-  for (let [done, most] = [0, BATCH_KEYS]; done < steps.length;) {
+  let [done, most, pauses] = [0, BATCH_KEYS, 0];
+  while (done < steps.length) {
     signal.throwIfAborted();
     const batch = batchAt(steps, done, most);
     try {
       await send(batch);
-      done += batch.length;
+      [done, pauses] = [done + batch.length, 0];
     } catch (error) {
-      if (batch.length === 1 || !exceedsTransaction(error)) {
+      if (batch.length > 1 && exceedsTransaction(error)) {
+        most = batch.length >> 1;
+      } else if (/limit exceeded.* per second$/.test(/** @type {Error} */ (error).message) && pauses++ < MOST_PAUSES) {
+        await new Promise((resolve) => setTimeout(resolve, RATE_LIMIT_PAUSE_MS));
+      } else {
         throw error;
       }
-
-      most = batch.length >> 1;
     }
   }
 }

@@ -45,7 +45,8 @@ public sealed class ConsoleTests
 
     [Fact]
     [Interop]
-    public Task Daily_work_on_keys_leases_and_users_succeeds_in_the_console_of_a_member() => WorkAsync(Programs.Etcd, "member");
+    public Task Daily_work_on_keys_leases_and_users_succeeds_in_the_console_of_a_member() =>
+        WorkAsync(Programs.Etcd, "member", "moveAtRateLimit");
 
     [Fact]
     [Interop]
@@ -171,14 +172,17 @@ public sealed class ConsoleTests
         await RunAsync(cluster, "tunnel", $"sharedUrl {shared} {cluster.Members[1].Host.ClientUrl}");
     }
 
-    private static async Task WorkAsync(string program, string host)
+    private static async Task WorkAsync(string program, string host, params string[] further)
     {
         await ConsoleBrowser.RequireAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([program], "--bcrypt-cost=4", "--max-txn-ops=40",
             "--quota-backend-bytes=40000000");
-        await RunAsync(cluster, $"enableAuthentication {host}", "previews", "largeValues", "search", "brokenJson", "newBinaryKey",
-            "moveKey", "moveFolder", "moveLargeFolder", "importFile", "timeToLive", "revokeLease", "accounts", "ownAccess",
-            "doubleClick", "resentDeletion", "readOnlyWork", $"noRoomToMove {host}");
+        await RunAsync(cluster,
+        [
+            $"enableAuthentication {host}", "previews", "largeValues", "search", "brokenJson", "newBinaryKey", "moveKey",
+            "moveFolder", "moveLargeFolder", "importFile", "timeToLive", "revokeLease", "accounts", "ownAccess", "doubleClick",
+            "resentDeletion", "readOnlyWork", $"noRoomToMove {host}", .. further,
+        ]);
     }
 
     private static async Task PutAsync(Connection connection, string key, byte[] value) => await connection.Kv.PutAsync(
