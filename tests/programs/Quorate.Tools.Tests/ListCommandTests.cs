@@ -45,7 +45,7 @@ public sealed class ListCommandTests : IAsyncLifetime
 
             """, await RunAsync("ls -w json"));
         Assert.Contains("\"Folder\" : \"a/\"\n\"Key\" : \"b\\x1b\"\n", await RunAsync("ls -w fields"));
-        Assert.Matches(@"a/ +\W folder [^\n]*\n\W +b\\x1b \W +key \W +2 \W +1 ", await RunAsync("ls -w table"));
+        Assert.Matches(@"a/ +\W folder [^\n]*\n\W +""b\\x1b"" \W +key \W +2 \W +1 ", await RunAsync("ls -w table"));
         Assert.Equal("\\x61\\x2f\n\\x62\\x1b\n", await RunAsync("ls --hex"));
         string encoded = (await InProcessEtcdctl.RunAsync(Words("ls -w protobuf"), asHex: true)).Output;
         Assert.Equal([0, 1], RangeResponse.Parser.ParseFrom(Convert.FromHexString(encoded)).Kvs.Select(entry => entry.Version));
@@ -118,7 +118,7 @@ public sealed class ListCommandTests : IAsyncLifetime
         var live = new LivePrefixClient(_client, Bytes(prefix));
         var reader = new FolderReader(async request =>
         {
-            RangeResponse response = await live.RangeAsync(request, default);
+            RangeResponse response = await live.ReadPageAsync(request, default);
             await afterCall(response);
             return response;
         }, Bytes(prefix), Bytes(separator));

@@ -12,6 +12,9 @@ import { fromBase64, toBase64 } from './bytes.js';
  * @property {string} lease The lease's id, a decimal number; "0" for none.
  */
 
+/** The gRPC status code of a call for which the user lacks the rights. */
+export const PERMISSION_DENIED = 7;
+
 /** An error that the member answered, or that kept the call from reaching it. */
 export class ApiError extends Error {
   /**

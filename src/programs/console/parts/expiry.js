@@ -1,4 +1,4 @@
-import { ApiError, call, writeIfUnchanged } from './api.js';
+import { ApiError, call, PERMISSION_DENIED, writeIfUnchanged } from './api.js';
 import { compare, counted, fromBase64, show, toBase64, toHexId } from './bytes.js';
 import { chain, commandOf, toldChange } from './command.js';
 import { fill, h } from './dom.js';
@@ -14,7 +14,6 @@ import { clock, duration } from './times.js';
  */
 
 const SHOWN_KEYS = 1000;
-const PERMISSION_DENIED = 7;
 
 /** etcd refuses a longer time to live. */
 const MOST_SECONDS = 9e9;

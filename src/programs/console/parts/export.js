@@ -1,5 +1,5 @@
 import { backend } from './api.js';
-import { show, toBase64 } from './bytes.js';
+import { counted, show, toBase64 } from './bytes.js';
 import { told } from './command.js';
 import { fill, h, save } from './dom.js';
 import { notify } from './notice.js';
@@ -27,7 +27,7 @@ export function exportButton(title, prefix, signal) {
       const { count, revision, leased } = await backend('export', { prefix: toBase64(prefix) }, { signal, onProgress });
       save(new Blob(pieces), name, signal);
       const leases = leased ? ` By default, an import skips the ${leased} with a lease.` : '';
-      notify(`Exported ${count.toLocaleString('en')} ${count === 1 ? 'key' : 'keys'} at revision ${revision}.${leases}`);
+      notify(`Exported ${counted(count, 'key')} at revision ${revision}.${leases}`);
     } finally {
       button.disabled = false;
       fill(button, title);

@@ -1,6 +1,7 @@
 import { range } from './api.js';
 import { endOfPrefix, show, showText } from './bytes.js';
 import { flat } from './folders.js';
+import { unlessCompacted } from './history.js';
 import { glance, PREVIEW_BYTES } from './previews.js';
 import { scan } from './scan.js';
 
@@ -60,8 +61,7 @@ export async function* searchValues(prefix, text, signal) {
       yield { matches: pairs.flatMap(toMatches), looked: pairs.length };
     }
   } catch (error) {
-    throw /** @type {Error} */ (error).message.includes('has been compacted')
-      ? new Error(`The search is incomplete, because its revision, ${revision}, has been compacted. Search again.`)
-      : error;
+    unlessCompacted(/** @type {Error} */ (error));
+    throw new Error(`The search is incomplete, because its revision, ${revision}, has been compacted. Search again.`);
   }
 }

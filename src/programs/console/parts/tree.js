@@ -1,4 +1,4 @@
-import { ApiError, session } from './api.js';
+import { ApiError, PERMISSION_DENIED, session } from './api.js';
 import { compare, show, toBytes, toHex, toParameter } from './bytes.js';
 import { fill, h } from './dom.js';
 import { endOfName, startsWith, tree } from './folders.js';
@@ -17,8 +17,6 @@ import { link } from './route.js';
 
 /** Entries that a listing shows before it offers more. */
 const FEWEST = 30;
-
-const PERMISSION_DENIED = 7;
 
 /** As in tree.css. In a narrower window the tree is above the value, and is folded until the user asks for it. */
 const wide = matchMedia('(width > 800px)');

@@ -233,7 +233,7 @@ async function removeAll(prefix, filter) {
   }
 
   const isSure = await confirm(
-    `Delete ${count.toLocaleString('en')} ${count === 1 ? 'key' : 'keys'}?`,
+    `Delete ${counted(count, 'key')}?`,
     'Delete',
     filter && h('p', { class: 'fault' }, `These are all keys here, not only those that have “${filter}”.`),
     h('ul', {}, ...pairs.map((pair) => h('li', {}, h('bdi', {}, show(pair.key))))),

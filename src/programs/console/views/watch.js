@@ -1,4 +1,4 @@
-import { call, stream, toKeyValue } from '../parts/api.js';
+import { call, PERMISSION_DENIED, stream, toKeyValue } from '../parts/api.js';
 import { endOfPrefix, fromParameter, show, toBase64, toParameter } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
 import { fill, h } from '../parts/dom.js';
@@ -200,7 +200,7 @@ function controls(parameters, last) {
 async function currentRevision(key, signal) {
   const request = { key: toBase64(key.length ? key : Uint8Array.of(0)), count_only: true, serializable: true };
   const { header } = await call('/v3/kv/range', request, { signal }).catch((error) =>
-    error.code === 7 ? {} : Promise.reject(error),
+    error.code === PERMISSION_DENIED ? {} : Promise.reject(error),
   );
   return Number(header?.revision ?? 0);
 }

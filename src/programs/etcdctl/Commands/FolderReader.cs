@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Grpc.Core;
 using Quorate.Admin.Undo;
 using Quorate.Client;
 using Quorate.Protocol;
@@ -40,7 +39,7 @@ internal sealed class FolderReader(Func<RangeRequest, Task<RangeResponse>> range
         var pages = new NarrowingRange(request, prefix.Length);
         while (true)
         {
-            RangeResponse page = await ReadPageAsync(request).ConfigureAwait(false);
+            RangeResponse page = await range(request).ConfigureAwait(false);
             Header = page.Header;
             Header.Revision = request.Revision = request.Revision > 0 ? request.Revision : Header.Revision;
             List<KeyValue> entries = [.. page.Kvs.Select(ToEntry).DistinctBy(entry => entry.Key)];
@@ -52,22 +51,6 @@ internal sealed class FolderReader(Func<RangeRequest, Task<RangeResponse>> range
             }
 
             request.Limit = page.More ? Math.Clamp(2 * entries.Count, MinPageKeys, MaxPageKeys) : request.Limit;
-        }
-    }
-
-    /// <summary>Asks for fewer keys if their names are so long that the response does not fit.</summary>
-    private async Task<RangeResponse> ReadPageAsync(RangeRequest request)
-    {
-        while (true)
-        {
-            try
-            {
-                return await range(request).ConfigureAwait(false);
-            }
-            catch (EtcdException error) when (error.Code == StatusCode.ResourceExhausted && request.Limit > 1)
-            {
-                request.Limit = Math.Max(1, request.Limit / 16);
-            }
         }
     }
 

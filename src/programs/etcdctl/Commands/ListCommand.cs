@@ -1,5 +1,6 @@
 using System.Globalization;
 using Google.Protobuf;
+using Quorate.Admin.Observing;
 using Quorate.Admin.Undo;
 using Quorate.Client;
 using Quorate.CommandLine;
@@ -31,7 +32,7 @@ internal static class ListCommand
         Printer printer = context.Printer;
         await using EtcdClient client = await context.ConnectForPagesAsync().ConfigureAwait(false);
         var live = new LivePrefixClient(client, prefix);
-        var reader = new FolderReader(request => live.RangeAsync(request, default), prefix,
+        var reader = new FolderReader(request => live.ReadPageAsync(request, default), prefix,
             ToBytes(context.Flags.Get(s_separator)));
         var listing = new RangeResponse();
         await foreach (List<KeyValue> page in reader.ReadAsync(context.Flags.Get(s_revision)).ConfigureAwait(false))
@@ -91,9 +92,8 @@ internal static class ListCommand
         var table = new Table("NAME", "TYPE", "MOD REVISION", "VERSION", "LEASE");
         foreach (KeyValue entry in listing.Kvs)
         {
-            string name = isHex ? string.Concat(entry.Key.Select(each => $"\\x{each:x2}")) : GoText.Quote(entry.Key.Span)[1..^1];
-            table.Add(name, FolderReader.IsFolder(entry) ? "folder" : "key", Number(entry.ModRevision), Number(entry.Version),
-                entry.Lease == 0 ? "" : GoText.LeaseId(entry.Lease));
+            table.Add(CallReportText.Key(entry.Key.Span, isHex), FolderReader.IsFolder(entry) ? "folder" : "key",
+                Number(entry.ModRevision), Number(entry.Version), entry.Lease == 0 ? "" : GoText.LeaseId(entry.Lease));
         }
 
         return table;

@@ -74,16 +74,11 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
             RangeResponse page;
             try
             {
-                page = await RangeAsync(request, cancellation).ConfigureAwait(false);
+                page = await ReadPageAsync(request, cancellation).ConfigureAwait(false);
             }
             catch (EtcdCompactedException) when (mayAdvance && request.Revision != 0)
             {
                 request.Revision = 0;
-                continue;
-            }
-            catch (EtcdException error) when (error.Code == StatusCode.ResourceExhausted && request.Limit > 1)
-            {
-                request.Limit = Math.Max(1, request.Limit / ShrinkFactor);
                 continue;
             }
 
@@ -137,8 +132,23 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     public async Task<long> GrantAsync(TimeSpan ttl, CancellationToken cancellation) =>
         (await RepeatAsync(() => client.GrantLeaseAsync(ttl, 0, cancellation), cancellation).ConfigureAwait(false)).Id;
 
-    /// <summary>Reads a range within the prefix, and repeats the call after a transient error.</summary>
-    public async Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellation)
+    /// <summary>Reads a range within the prefix. If the response does not fit, it lowers the request's limit.</summary>
+    public async Task<RangeResponse> ReadPageAsync(RangeRequest request, CancellationToken cancellation)
+    {
+        while (true)
+        {
+            try
+            {
+                return await RangeAsync(request, cancellation).ConfigureAwait(false);
+            }
+            catch (EtcdException error) when (error.Code == StatusCode.ResourceExhausted && request.Limit > 1)
+            {
+                request.Limit = Math.Max(1, request.Limit / ShrinkFactor);
+            }
+        }
+    }
+
+    private async Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellation)
     {
         RangeResponse response = await RepeatAsync(() =>
             client.CallAsync(request, EtcdClient.StartRange, isRead: true, cancellation), cancellation).ConfigureAwait(false);

@@ -122,9 +122,8 @@ internal sealed class BoundSockets(bool reusesPort) : IDisposable
     };
 
     /// <summary>
-    /// Closes a listening socket, so that its port is free at once. A child process that the program is starting has a copy of
-    /// the descriptor until it executes its own program, and the socket would go on listening until then. On Linux, a shutdown
-    /// ends that for all copies.
+    /// Closes a listening socket and frees its port at once. Between fork and exec, a child process holds a copy of the
+    /// descriptor, which keeps the port bound. On Linux, shutdown(2) stops the socket listening, whoever holds a copy.
     /// </summary>
     public static void Close(Socket listener)
     {
