@@ -90,6 +90,31 @@ public sealed class ReplicaTests : IDisposable
         Assert.Contains("RAFT NO LEADER", await (await http.GetAsync("/health")).Content.ReadAsStringAsync());
     }
 
+    [Fact]
+    public async Task A_replica_gives_a_snapshot_only_while_it_can_confirm_that_it_is_current()
+    {
+        await using EtcdServer voter = await StartAsync();
+        await using EtcdServer replica = await StartAsync(voter);
+        await using EtcdClient client = Patient.Client(replica.ClientUrls[0]);
+        Assert.NotEqual(0, await client.SaveSnapshotAsync(Stream.Null));
+
+        await voter.StopAsync();
+
+        EtcdException refusal = await Assert.ThrowsAsync<EtcdException>(() => client.SaveSnapshotAsync(Stream.Null));
+        Assert.Equal(StatusCode.FailedPrecondition, refusal.Code);
+        Assert.Contains("`etcdutl recover`", refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task A_voter_without_a_quorum_still_gives_its_snapshot()
+    {
+        await using EtcdServer voter = await StartAsync();
+        await using EtcdClient client = Patient.Client(voter.ClientUrls[0]);
+        await client.AddMemberAsync("http://127.0.0.1:1");
+
+        Assert.NotEqual(0, await client.SaveSnapshotAsync(Stream.Null));
+    }
+
     private static async Task<EtcdErrorKind?> FailureOfAsync(Func<Task> call) =>
         await Record.ExceptionAsync(call) is { } error ? Assert.IsType<EtcdException>(error).Kind : null;
 

@@ -163,6 +163,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         ServerCallContext context)
     {
         long start = Stopwatch.GetTimestamp();
+        await ConfirmLearnerIsCurrentAsync(context.CancellationToken).ConfigureAwait(false);
         using ReadTransactionHold database = await HoldAsync("snapshot for a client", context).ConfigureAwait(false);
         using var abortable = new AbortableResponse(context.CancellationToken);
         database.Failed += abortable.End;
@@ -289,6 +290,25 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         }
 
         return hash;
+    }
+
+    /// <summary>
+    /// A learner can be cut off for days while its cluster works, so its snapshot would silently replace a newer one. A voter is
+    /// not asked: as in etcd, its snapshot is a way out of a lost quorum.
+    /// </summary>
+    private async Task ConfirmLearnerIsCurrentAsync(CancellationToken cancellation)
+    {
+        try
+        {
+            await (services.Member.IsLearner ? services.Member.ReadBarrierAsync(cancellation) : default).ConfigureAwait(false);
+        }
+        catch (EtcdException error) when (error.Kind != EtcdErrorKind.ServerStopped)
+        {
+            // Go's client repeats a snapshot without end after UNAVAILABLE, so a nightly job would hang instead of failing.
+            throw new EtcdException(StatusCode.FailedPrecondition, "etcdserver: this learner cannot confirm that its data is "
+                + $"current ({error.Message}); take the snapshot at a voter. If all voters are lost, stop this member, and run "
+                + "`etcdutl recover` on its data directory");
+        }
     }
 
     private async Task<ReadTransactionHold> HoldAsync(string holder, ServerCallContext context) =>
