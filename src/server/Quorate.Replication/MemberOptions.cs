@@ -27,6 +27,9 @@ public sealed partial record MemberOptions
     /// <summary>The URLs under which other members reach this one.</summary>
     public required IReadOnlyList<string> PeerUrls { get; init; }
 
+    /// <summary>Whether the operator has written the <see cref="PeerUrls"/> out, so that they are no default or guess.</summary>
+    internal bool HasExplicitPeerUrls { get; init; }
+
     public required IReadOnlyList<string> ClientUrls { get; init; }
 
     /// <summary>Names and peer URLs of the initial members, for the first start.</summary>
@@ -89,6 +92,9 @@ public sealed partial record MemberOptions
     internal CancellationToken StartCancellation { get; init; }
 
     public bool ForceNewCluster { get; init; }
+
+    /// <summary>Whether the process has --force-new-cluster, even if this start is <see cref="WithoutForcing"/>.</summary>
+    internal bool HasForceFlag { get => field || ForceNewCluster; private init; }
 
     /// <summary>Whether the data is opened as for <see cref="ForceNewCluster"/>, but without changing log or lineage.</summary>
     internal bool DefersForcing { get; init; }
@@ -339,6 +345,8 @@ public sealed partial record MemberOptions
     public Func<TimeSpan>? LogStepDuration { get; init; }
 
     internal MemberMarkerFiles Record => new(Files, DataDirectory);
+
+    internal MemberOptions WithoutForcing() => this with { HasForceFlag = HasForceFlag, ForceNewCluster = false };
 
     internal NumberFile NumberFileOf(string name) => new(Files, $"{DataDirectory}/member/{name}",
         error => Log?.Invoke(LogLevel.Warn, "failed to access a file", [("error", error.Message)]));

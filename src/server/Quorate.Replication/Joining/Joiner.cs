@@ -62,7 +62,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     /// <param name="mayForce">Whether --force-new-cluster applies to this start.</param>
     public async Task<MemberOptions> PrepareAsync(bool mayForce, CancellationToken cancellation)
     {
-        _options = _options with { ForceNewCluster = _options.ForceNewCluster && mayForce };
+        _options = mayForce ? _options : _options.WithoutForcing();
         SpareLearnerData.In(_options).FinishDiscarding();
         if (settings.EmptyDirectoryWatcher is null && WriteAheadLog.Exists(_options.Files, _options.LogDirectory))
         {
@@ -170,7 +170,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         MemberOptions deferred = _options with { DefersForcing = true };
         using var factory = new MemberFactory(deferred, transport);
         BootstrapResult data = await factory.OpenAsync(cancellation).ConfigureAwait(false);
-        _options = _options with { ForceNewCluster = factory.Options.ForceNewCluster };
+        _options = data.IsRepaired ? _options.WithoutForcing() : _options;
         if (!_options.ForceNewCluster || data.Cluster.View.Removed.Contains(data.Id))
         {
             // After a repair, the member does not force. Forcing refuses a log that removes it whatever the other hosts do, so

@@ -15,6 +15,9 @@ internal sealed class MemberMarkerFiles(IFileSystem files, string dataDirectory)
 
     public MarkerFile Divergence => new(files, Directory, "diverged");
 
+    /// <summary>Exists if the last start had --force-new-cluster, which then does not drop other members again.</summary>
+    public MarkerFile Forced => new(files, Directory, "forced");
+
     /// <summary>Unlike the others, it is binary. <c>SimpleTokenFile</c> reads and writes it.</summary>
     public MarkerFile Tokens => new(files, Directory, "tokens");
 

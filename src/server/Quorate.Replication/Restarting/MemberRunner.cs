@@ -59,8 +59,8 @@ internal sealed class MemberRunner(TimeProvider time)
         Action<BootstrapResult>? inspect, Action<Member>? identified, CancellationToken cancellation)
     {
         // A forced recovery is an order for one start. A retry may come months later, when the cluster has other members again.
-        using var factory = new MemberFactory(joiner is null
-            ? options with { ForceNewCluster = options.ForceNewCluster && !_isRetry }
+        options = _isRetry ? options.WithoutForcing() : options;
+        using var factory = new MemberFactory(joiner is null ? options
             : await joiner.PrepareAsync(mayForce: !_isRetry, cancellation).ConfigureAwait(false), transport);
         BootstrapResult data = await factory.OpenAsync(cancellation).ConfigureAwait(false);
         inspect?.Invoke(data);

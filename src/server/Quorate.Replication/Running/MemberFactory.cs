@@ -70,7 +70,7 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
         try
         {
             _opened ??= await new Bootstrap(Options, transport, _log).RunAsync(cancellation).ConfigureAwait(false);
-            Options = _opened.IsRepaired ? Options with { ForceNewCluster = false } : Options;
+            Options = _opened.IsRepaired ? Options.WithoutForcing() : Options;
             return step(_opened);
         }
         catch (Exception error) when (_opened is not null && error is AuthException or RaftFatalException or FormatException)

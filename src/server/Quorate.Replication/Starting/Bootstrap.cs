@@ -22,6 +22,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
     private readonly LineageFile _lineage = options.Record.Lineage;
     private readonly DatabaseOpener _database = new(options, log);
     private readonly FirstStartChecks _checks = new(options, transport, log);
+    private readonly ForceFlagGuard _forceFlag = new(options);
 
     private string Remedy => StartErrors.RemedyForLostData(options);
 
@@ -33,6 +34,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         SyncDirectories(isRestart);
         var snapshots = new SnapshotFiles(_files, options.SnapshotDirectory);
         snapshots.RemoveLeftovers();
+        _forceFlag.BeginStart(isRestart);
         if (isRestart)
         {
             new Fences(options, log).CheckRestart();
@@ -146,11 +148,12 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
     /// </summary>
     private BootstrapResult RestartRepaired(SnapshotFiles snapshots)
     {
-        MemberOptions ordinary = options with { ForceNewCluster = false };
+        MemberOptions ordinary = options.WithoutForcing();
         if (options.ForceNewCluster)
         {
             log.Warn("ignoring --force-new-cluster, because another member runs and has sent its database",
                 ("remedy", "remove the flag. If the cluster has lost its quorum for good, see `etcdutl recover --help`"));
+            _forceFlag.Spend();
             new Fences(ordinary, log).CheckRestart();
         }
 
@@ -223,14 +226,19 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         }
 
         bool forces = options is { ForceNewCluster: true, DefersForcing: false };
-        if (forces)
+        if (options.ForceNewCluster)
         {
             var recovery = new ForcedRecovery(metadata.NodeID, cluster.View,
                 entries.Where(entry => entry.Index > backend.ConsistentIndex), state,
                 (last, entries.Count > 0 ? entries[^1].Term : start.Term));
-            (state, Entry[] appended) = Force(recovery, wal);
-            entries.AddRange(appended);
-            last = state.Commit;
+            _forceFlag.Check(recovery);
+            if (forces)
+            {
+                (state, Entry[] appended) = Force(recovery, wal);
+                _forceFlag.Spend();
+                entries.AddRange(appended);
+                last = state.Commit;
+            }
         }
 
         // Everything in the database was committed, even if the last hard state has a lower commit index.

@@ -40,7 +40,7 @@ internal sealed class ForcedRecovery
     }
 
     /// <summary>
-    /// Whether the database or the log removes this member. No later entry can undo that, so <see cref="WalRebuilder"/> must
+    /// Whether the database or the log removes this member. No later entry can undo that, so <c>WalRebuilder</c> must
     /// write a new log before the recovery.
     /// </summary>
     public bool IsRemoved => _applied.Removed.Contains(_own) || Pending(ConfChangeType.RemoveNode).Contains(_own);
@@ -50,6 +50,9 @@ internal sealed class ForcedRecovery
     /// received its own addition.
     /// </summary>
     public bool IsListed => Ids.Contains(_own);
+
+    /// <summary>Whether this member is the only one at the end of its log, so that the recovery drops nobody.</summary>
+    public bool IsAlone => IsListed && !Others.Except(Pending(ConfChangeType.RemoveNode)).Any();
 
     private IEnumerable<ulong> Ids =>
         _applied.Members.Keys.Union(Pending(ConfChangeType.AddNode)).Union(Pending(ConfChangeType.AddLearnerNode));

@@ -176,6 +176,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         MemberOptions settings = ComponentOptionsFactory.ForMember(options, isInitialized, log) with
         {
             IsEmbedded = _isEmbedded,
+            HasExplicitPeerUrls = flags.Clustering.AdvertisePeerUrls.IsSet,
             StartCancellation = cancellation,
             LeaseTime = LeaseTime,
             HeapLimit = MemoryShare > 0 ? () => Math.Min(ProcessMemory.Heap, HeapPlan.HeapOf(MemoryShare)) : null,

@@ -78,15 +78,17 @@ internal sealed class CarelessOperator(Site site, bool usesJoin, Random random)
         Stop(host);
         site.World.Write("operator", $"recovers {host.Name}");
         host.ForcesNewCluster = true;
+        host.KeepsForceFlag = random.Chance(0.7);
+        host.RefusedForceFlag = () => site.Count("refused force flags");
     }
 
-    private void Stop(Machine host)
+    public void Stop(Machine host)
     {
         Stopped.Add(host);
         host.Crash(CrashLoss.None);
     }
 
-    private void Start(Machine host)
+    public void Start(Machine host)
     {
         Stopped.Remove(host);
         host.StartIfDown();

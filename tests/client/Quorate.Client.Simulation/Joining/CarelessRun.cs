@@ -64,6 +64,10 @@ internal sealed class CarelessRun : IRun
             await AwaitAsync(() => IsWhole, "a corrected procedure does not finish");
             await AwaitAsync(() => Hosts.All(host => Has(host, key)), "an acknowledged write is lost");
             await DamageAsync(source);
+            foreach (Machine host in Hosts.Where(host => host.KeepsForceFlag))
+            {
+                await RebootWithForceFlagAsync(host, ByteString.CopyFromUtf8($"round{round} without {host.Name}"));
+            }
         }
     }
 
@@ -158,6 +162,23 @@ internal sealed class CarelessRun : IRun
         host.FindDatabaseLost();
         await AwaitAsync(() => host.Refusal is not null || (IsWhole && host.Member != damaged), "a repair does not finish");
         Require(LineageOf(host) == lineage && host.Refusal is null, "a repair repeats a recovery");
+    }
+
+    /// <summary>The others acknowledge a write while the host is down. Then they may reboot too, and be slower than it.</summary>
+    private async Task RebootWithForceFlagAsync(Machine host, ByteString key)
+    {
+        await AwaitAsync(() => IsWhole, "a reboot does not finish");
+        _operator.Stop(host);
+        Machine? leader = null;
+        await AwaitAsync(
+            () => (leader = Hosts.FirstOrDefault(each => each is { IsServing: true, Member.IsLeader: true })) is not null,
+            "no leader is elected");
+        await WriteAndSaveAsync(leader!, key);
+        Hosts.Where(_ => _random.Chance(0.6)).ToList().ForEach(_operator.Stop);
+        _operator.Start(host);
+        await RunForAsync(_random.Seconds(0, 5));
+        _operator.StartAll();
+        await AwaitAsync(() => IsWhole && Hosts.All(each => Has(each, key)), "a forgotten force flag loses a write");
     }
 
     private async Task<T> ResultAsync<T>(Task<T> call)

@@ -37,4 +37,7 @@ internal enum JoiningFault
 
     /// <summary>A further host tries to join, and its peer port stays closed after the other faults.</summary>
     UnreachableJoiner,
+
+    /// <summary>A host is rebuilt with settings that contain --force-new-cluster, joins, and reboots later.</summary>
+    ForgottenForceFlag,
 }

@@ -126,13 +126,11 @@ internal sealed class JoiningNemesis
                 TryDestroy(machine);
                 break;
             case JoiningFault.LostDisk when MayLose(machine):
-                _site.Count("lost disks");
-                _rules.LoseDataOf(machine);
-                machine.LoseDisk();
-
-                // It has forgotten that a learner is its own, and cannot withdraw it. That case needs the operator.
-                machine.IsPeerPortClosed = false;
-                World.Scheduler.After(time, machine.StartIfDown);
+                LoseDisk(machine, time);
+                break;
+            case JoiningFault.ForgottenForceFlag
+                when !machine.KeepsForceFlag && !_site.Leaving.Contains(machine) && MayLose(machine):
+                ForgetForceFlag(machine, time);
                 break;
             case JoiningFault.LateDisk when machine.Id is { } id && !_site.Leaving.Contains(machine) && MayLose(machine):
                 MountLate(machine, id, time);
@@ -179,6 +177,29 @@ internal sealed class JoiningNemesis
                 machine.Hold("applier", time);
                 break;
         }
+    }
+
+    private void LoseDisk(Machine machine, TimeSpan downtime)
+    {
+        _site.Count("lost disks");
+        _rules.LoseDataOf(machine);
+        machine.LoseDisk();
+
+        // It has forgotten that a learner is its own, and cannot withdraw it. That case needs the operator.
+        machine.IsPeerPortClosed = false;
+        World.Scheduler.After(downtime, machine.StartIfDown);
+    }
+
+    private void ForgetForceFlag(Machine machine, TimeSpan downtime)
+    {
+        LoseDisk(machine, downtime);
+        machine.KeepsForceFlag = true;
+        machine.RefusedForceFlag = () =>
+        {
+            _site.Count("refused force flags");
+            World.Scheduler.After(TimeSpan.Zero, machine.StartIfDown);
+        };
+        World.Scheduler.After(downtime + _random.Seconds(0, 4), () => Inject(JoiningFault.Crash, machine));
     }
 
     private void MountLate(Machine machine, ulong id, TimeSpan delay)

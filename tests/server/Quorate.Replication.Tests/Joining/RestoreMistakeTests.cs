@@ -34,6 +34,7 @@ public sealed class RestoreMistakeTests
 
         _cluster[0].Start();
         _cluster.Until(() => _cluster[0].Running.IsReady);
+        _cluster.RunFor(TimeSpan.FromSeconds(2));
 
         const string Text = "was restored as a cluster of one";
         Assert.Equal(warns, _cluster[0].Lines.Any(line => line.Contains(Text, StringComparison.Ordinal)));

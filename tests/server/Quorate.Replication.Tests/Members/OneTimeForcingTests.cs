@@ -53,5 +53,6 @@ public sealed class OneTimeForcingTests
     {
         _cluster.Until(() => First.Running.IsReady);
         Assert.Equal((3, _cluster[1].Running.Lineage), (First.Running.Cluster.Voters.Length, First.Running.Lineage));
+        Assert.True(First.Running.Options.Record.Forced.Exists, "the next start of the process must not force either");
     }
 }

@@ -25,7 +25,7 @@ public sealed partial class Machine
 
     private async Task RunProcessAsync()
     {
-        _wasStartedToForce = ForcesNewCluster;
+        _wasStartedToForce = ForcesNewCluster || KeepsForceFlag;
         int incarnation = Incarnation;
         RetryReason? retry = null;
         var runner = new MemberRunner(new VirtualClock(_cluster.Scheduler, _rate, _offset)) { Retrying = why => retry = why };
@@ -46,6 +46,13 @@ public sealed partial class Machine
         catch (Exception error) when (Is<SimulatedFaultException>(error))
         {
             EndByFault(error);
+        }
+        catch (BootstrapException error) when (KeepsForceFlag && error.Message == ForceFlagGuard.Refusal)
+        {
+            _cluster.Trace.Mark(Number, $"refuses to start: {error.Message}", "!");
+            End();
+            (KeepsForceFlag, ForcesNewCluster) = (false, false);
+            RefusedForceFlag?.Invoke();
         }
         catch (BootstrapException error) when (MayBeMisplaced)
         {

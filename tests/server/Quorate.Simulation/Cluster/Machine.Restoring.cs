@@ -20,6 +20,12 @@ public sealed partial class Machine
     /// <summary>Whether the next start, and only that one, has --force-new-cluster.</summary>
     public bool ForcesNewCluster { get; set; }
 
+    /// <summary>Whether --force-new-cluster stays in the settings. The operator removes it after a refused start.</summary>
+    public bool KeepsForceFlag { get; set; }
+
+    /// <summary>Called when a start is refused because of <see cref="KeepsForceFlag"/>.</summary>
+    public Action? RefusedForceFlag { get; set; }
+
     /// <summary>Restores a snapshot to the empty disk, for a cluster of these machines, and simulates a power loss.</summary>
     /// <param name="all">If this machine is not among them, it takes the place of the first.</param>
     /// <param name="bump">What the restore adds to the revision.</param>

@@ -27,6 +27,7 @@ internal sealed class PeerPoller(MemberContext local, LostDataCheck lostData, Ac
 
     private readonly SlowLinkCheck _links = new(local);
     private readonly LeaderlessAdvice _advice = new(local);
+    private readonly StartFlagCheck _flags = new(local);
 
     /// <summary>
     /// The peers that did not answer the last poll as members of this cluster, by id. Each has the number of polls that have
@@ -39,7 +40,6 @@ internal sealed class PeerPoller(MemberContext local, LostDataCheck lostData, Ac
     public async Task RunAsync()
     {
         _advice.WarnIfMoved();
-        ReportLoneRestore();
         ClusterView? checkedView = null;
         for (long tick = 0; ; tick++)
         {
@@ -66,6 +66,7 @@ internal sealed class PeerPoller(MemberContext local, LostDataCheck lostData, Ac
         {
             PeerAnswer[] answers = [.. all.Where(each => each.Member.HasPublished)];
             lostData.YieldToRestore(all);
+            _flags.Report();
             LearnLineage(view, all);
             ReportOtherClusters(all);
             ReportSilent(answers);
@@ -110,22 +111,6 @@ internal sealed class PeerPoller(MemberContext local, LostDataCheck lostData, Ac
                 + ". It may hold the only copy of that data. Decide which data you want before you change any member: see "
                 + "docs/operations/runbooks/lineage-mismatch.md")),
         concern => local.Cluster.Members.ContainsKey(concern.MemberId) && !local.IsConnected(concern.MemberId));
-
-    /// <summary>
-    /// Reports a restore that has made a cluster of one, although the flags name further members. If they were restored in the
-    /// same way, each leads a cluster of its own, and all look healthy.
-    /// </summary>
-    private void ReportLoneRestore()
-    {
-        bool IsAlone() => local is { Lineage.Origin: LineageOrigin.Restored, Cluster: { Members.Count: 1, Removed.Count: 0 } };
-        if (IsAlone() && local.Options.InitialCluster.Count > 1)
-        {
-            local.Findings.Report("lone-restore", [new Concern(ConcernKind.Other, local.Id,
-                $"{local.Options.Name} was restored as a cluster of one, but its --initial-cluster names other members. If they "
-                + "were restored in the same way, each is a separate cluster. Repeat the restore on every host with --name, "
-                + "--initial-cluster and --initial-advertise-peer-urls, or add the others as empty members")], _ => IsAlone());
-        }
-    }
 
     private void ReportSilent(PeerAnswer[] answers)
     {

@@ -1,0 +1,38 @@
+using Quorate.Replication.Context;
+using Quorate.Replication.Membership;
+using Quorate.Server.Replication;
+
+namespace Quorate.Replication.Upkeep.Polling;
+
+/// <summary>Reports flags that matter only at a start, and that contradict the membership of the running member.</summary>
+internal sealed class StartFlagCheck(MemberContext local)
+{
+    private readonly MemberOptions _options = local.Options;
+
+    private bool HasForgottenForceFlag => _options.HasForceFlag && local.Cluster.Members.Count > 1;
+
+    /// <summary>If the listed hosts were started in the same way, each leads its own cluster, and all look healthy.</summary>
+    private bool IgnoresItsList => _options.InitialCluster.Count > 1 && local.Cluster is { Members.Count: 1, Removed.Count: 0 };
+
+    /// <summary>Call it only when the member is ready. Until then, it may still be replaying earlier memberships.</summary>
+    public void Report()
+    {
+        Report("force-flag", () => HasForgottenForceFlag, DescribeForceFlag);
+        Report("ignored-list", () => IgnoresItsList, DescribeIgnoredList);
+    }
+
+    private void Report(string check, Func<bool> holds, Func<string> describe) =>
+        local.Findings.Report(check, holds() ? [new Concern(ConcernKind.Other, local.Id, describe())] : [], _ => holds());
+
+    private string DescribeForceFlag() => $"{_options.Name} runs with --force-new-cluster and has peers, so it will refuse its "
+        + "next start with that flag. Remove the flag from its settings, and restart it";
+
+    private string DescribeIgnoredList() => local.Lineage is { Origin: LineageOrigin.Restored }
+        ? $"{_options.Name} was restored as a cluster of one, but its --initial-cluster names other members. If they were "
+            + "restored in the same way, each is a separate cluster. Repeat the restore on every host with --name, "
+            + "--initial-cluster and --initial-advertise-peer-urls, or add the others as empty members"
+        : $"{_options.Name} is a cluster of one, although its --initial-cluster names other members: that flag counts only at "
+            + "the first start. If they have run alone too, each is a separate cluster with its own keys. Keep the member whose "
+            + "keys you want. Stop the others, move their data directories away, and add each with `etcdctl member add`. If "
+            + $"{_options.Name} is meant to be alone, take the others out of its list";
+}
