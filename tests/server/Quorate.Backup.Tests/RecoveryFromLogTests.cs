@@ -32,7 +32,8 @@ public sealed class RecoveryFromLogTests : IDisposable
             DirectoryReport report = DamageAndRead($"{round}", damage);
             var survivors = new SurvivingMembers([report]);
             Assert.Equal((false, false), (survivors.HasQuorum, survivors.MayHaveLost));
-            QuorumRecovery.Apply(report, $"{report.Path}/member/wal", $"{_folder}/{round + 1}", [PeerUrl]);
+            QuorumRecovery.Apply(report, $"{report.Path}/member/wal", $"{_folder}/{round + 1}", [PeerUrl],
+                QuorumRecovery.ChooseStart(survivors, $"{report.Path}/member/wal", DateTimeOffset.UtcNow));
             await WriteAsync($"{round + 1}", keysBefore: 20 * (round + 1));
         }
     }
@@ -70,11 +71,13 @@ public sealed class RecoveryFromLogTests : IDisposable
             () => DataDirectoryReader.Read($"{_folder}/own", $"{_folder}/other/member/wal", TimeSpan.Zero, salvages)).Message));
     }
 
-    /// <summary>Empty members would not find it on the host of a learner, which no --join lists.</summary>
+    /// <summary>The --join of the others is sure to list the host of a voter, so that wins between equal logs.</summary>
     [Theory]
-    [InlineData(0, "voter", "start this one with that directory")]
-    [InlineData(1, "learner", "unless their --join lists http://r:2379.\nSo with --join, move that directory to the host")]
-    public async Task Recover_leads_to_a_cluster_on_the_host_of_a_voter(uint learnerLead, string chosen, string advice)
+    [InlineData(0, "voter", "start default as usual")]
+    [InlineData(1, "learner", "start r as usual. Start the others with empty directories.\n"
+        + "r was a learner, and is the only voter "
+        + "now. The others find it only if their --join lists http://r:2379.")]
+    public async Task Recover_leads_to_a_cluster_on_the_host_with_the_most_data(uint learnerLead, string chosen, string advice)
     {
         await WriteAsync("voter", keysBefore: 0);
         DirectoryReport voter = DataDirectoryReader.Read($"{_folder}/voter", "", TimeSpan.Zero, salvages: true);
@@ -88,7 +91,7 @@ public sealed class RecoveryFromLogTests : IDisposable
         };
 
         var survivors = new SurvivingMembers([learner, voter]);
-        List<string> steps = new RecoveryShellCommands(survivors, new PeerUrlChanges("", survivors), "new").Grow(false);
+        List<string> steps = new RecoveryShellCommands(survivors, new PeerUrlChanges("", survivors), "new").Grow(false, null);
 
         Assert.Equal(chosen, Path.GetFileName(survivors.Best.Path));
         Assert.Contains(advice, string.Join('\n', steps));

@@ -31,7 +31,7 @@ internal static class BackupRestoreCommand
         .Select(text => BackupRunCommand.ParseDays("lease-ttl", text));
     private static readonly Flag<bool> s_exact = Flag.Boolean("exact",
         "Start the new cluster at exactly the restored revision; you must then restart all clients of the old cluster. By "
-        + "default, the revision is increased by at least a billion, so that clients notice the restore");
+        + "default, the revision is increased by billions, so that clients notice the restore");
 
     /// <summary>The flags whose values are already contained in the token that --point takes.</summary>
     private static readonly FlagSet.Flag[] s_inToken = [s_revision, s_time, s_history, s_exact, s_leaseTtl];
@@ -56,8 +56,7 @@ internal static class BackupRestoreCommand
         RestorePoint? point = flags.IsSet(s_point) ? null : RestorePoint.Find(catalog, request);
         RestorePlan plan = point is null
             ? RestorePointToken.Parse(flags.Get(s_point), catalog)
-            : BackupRestore.Plan(catalog, point, flags.Get(s_exact), cluster.Members.Count, TimeProvider.System,
-                leaseSeconds);
+            : BackupRestore.Plan(catalog, point, flags.Get(s_exact), DateTimeOffset.UtcNow, leaseSeconds);
         string data = flags.Get(s_dataDir);
         BackupRestore.Result result;
         using (var target = RestoreDirectories.Claim(data, flags.IsSet(RestoreFlags.WalDir) ? flags.Get(RestoreFlags.WalDir)
@@ -76,18 +75,20 @@ internal static class BackupRestoreCommand
         }
 
         Console.Out.WriteLine(plan.RaisedRevision > 0
-            ? $"The current revision was raised to {plan.RaisedRevision}, above every revision that a client may have seen, and "
-                + "all before it is marked as compacted: clients of the old cluster notice that, and read everything again."
+            ? DescribeRaise(plan.RaisedRevision)
             : $"The current revision is {plan.Revision}, as it was. Later revisions will be reused: "
                 + "restart every client of the old cluster, or it may keep values that are not there any more.");
         if (cluster.Members.Count > 1)
         {
             Console.Out.WriteLine(
-                $"Restore each other member with this flag, so that all have the same data:\n  --point {result.Token}");
+                $"Restore each other member with this flag, or it gets another revision or data:\n  --point {result.Token}");
         }
 
         return ExitCodes.Success;
     }
+
+    public static string DescribeRaise(long revision) => $"The current revision was raised to {revision}, and all before it is "
+        + "marked as compacted: clients of the old cluster notice that, and read everything again.";
 
     private static void CheckArguments(UtlContext context)
     {

@@ -4,6 +4,7 @@ using Quorate.Backup.Recovery;
 using Quorate.Backup.Restore;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
+using Quorate.Replication.Recovering;
 using Quorate.Server.Replication;
 using Quorate.Tools;
 using Quorate.Transport.Issuing;
@@ -91,9 +92,11 @@ internal static class RecoverCommand
                 $"--data-dir {output} is inside {held}, which must stay unchanged: choose another place");
         }
 
-        string? log = LogOf(survivors.Best, context.Arguments, logs);
-        QuorumRecovery.Apply(survivors.Best, log ?? $"{survivors.Best.Path}/member/wal", output, peerUrls);
-        Print(steps.Grow(hadSeparateLog: log is not null));
+        string? separate = LogOf(survivors.Best, context.Arguments, logs);
+        string log = separate ?? $"{survivors.Best.Path}/member/wal";
+        RaisedStart? raised = QuorumRecovery.ChooseStart(survivors, log, DateTimeOffset.UtcNow);
+        QuorumRecovery.Apply(survivors.Best, log, output, peerUrls, raised);
+        Print(steps.Grow(hadSeparateLog: separate is not null, raised));
         return ExitCodes.Success;
     }
 

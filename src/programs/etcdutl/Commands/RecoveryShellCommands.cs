@@ -1,6 +1,7 @@
 using System.Net;
 using Quorate.Backup.Recovery;
 using Quorate.CommandLine;
+using Quorate.Replication.Recovering;
 using Quorate.Server.Hosting;
 using Quorate.Server.Membership;
 using Quorate.Server.Replication;
@@ -62,40 +63,43 @@ internal sealed class RecoveryShellCommands(SurvivingMembers survivors, PeerUrlC
     }
 
     /// <summary>The steps after a new cluster of one member was made: start it, and add the others.</summary>
-    public List<string> Grow(bool hadSeparateLog)
+    /// <param name="raised">Null if the new cluster has kept the revision.</param>
+    public List<string> Grow(bool hadSeparateLog, RaisedStart? raised)
     {
         ClusterMember first = addresses.Move(survivors.Best.LastKnown) with { IsLearner = false };
         List<string> lines = ["", $"{output} is a cluster of one member now; the originals are unchanged."];
+        if (raised is not null)
+        {
+            lines.Add(BackupRestoreCommand.DescribeRaise(raised.Revision));
+        }
+        else if (survivors.MayHaveLost)
+        {
+            lines.Add("The revision was not raised, because that would drop the keys of the v2 API. Revisions may be reused, so "
+                + "restart all clients.");
+        }
+
         if (hadSeparateLog)
         {
             lines.Add($"Start it without --wal-dir: the new log is in {output}/member/wal.");
         }
 
-        lines.Add(DescribeJoin(first));
-        lines.AddRange([$"{Hosts} Next:", Start(first, output, []), .. UnsetEndpoints()]);
-        lines.AddRange(Add([first], survivors.Best.Cluster.Sorted.Where(member => member.Id != first.Id).Select(addresses.Move)));
         lines.Add("Never start a member on its old directory again: it belongs to the old cluster.");
-        if (survivors.MayHaveLost)
-        {
-            lines.Add("Clients that cache what they have read, such as Kubernetes' API servers, must be restarted: revisions "
-                + "may be reused.");
-        }
-
+        lines.AddRange(["", DescribeJoin(first)]);
+        lines.AddRange(["", $"Without --join: {Hosts} Next:", Start(first, output, []), .. UnsetEndpoints()]);
+        lines.AddRange(Add([first], survivors.Best.Cluster.Sorted.Where(member => member.Id != first.Id).Select(addresses.Move)));
         return lines;
     }
 
     /// <summary>
-    /// Empty members look for their cluster only at the URLs of --join, which normally list the voters. A member with --join
-    /// publishes its own name and URLs when it starts, so any voter's host can run the directory of a learner.
+    /// Empty members look for their cluster only at the URLs of --join. Those of a standby site list its replicas, but others may
+    /// list only the voters.
     /// </summary>
-    private string DescribeJoin(ClusterMember first) => "Members with --join need none of the commands below"
-        + (survivors.Best.LastKnown.IsLearner
-            ? $". But {survivors.NameOf(first.Id)} was a learner, and they would not find it unless their --join lists "
-                + $"{first.ClientUrls.DefaultIfEmpty("its client URL").First()}.\nSo with --join, move that directory to the "
-                + "host of a voter, and start that voter with it and its usual flags. Start the others, and the learner too, "
-                + "with empty ones.\nWithout --join, the commands below make the learner a voter. To undo that, remove it at the "
-                + "end, and add it again."
-            : ": start this one with that directory, and the others with empty ones.");
+    private string DescribeJoin(ClusterMember first) => "With --join: put that directory in the place of the old one, and start "
+        + $"{survivors.NameOf(first.Id)} as usual. Start the others with empty directories."
+        + (!survivors.Best.LastKnown.IsLearner ? ""
+            : $"\n{survivors.NameOf(first.Id)} was a learner, and is the only voter now. The others find it only if their --join "
+                + $"lists {first.ClientUrls.DefaultIfEmpty("its client URL").First()}.\nReplicas join as replicas again; "
+                + "`etcdctl member promote --name=NAME` makes one a voter.");
 
     /// <summary>
     /// Returns a command that unsets ETCDCTL_ENDPOINTS, if it is set. The steps use --endpoints, which etcdctl refuses while that

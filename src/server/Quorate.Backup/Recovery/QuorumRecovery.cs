@@ -4,6 +4,7 @@ using Quorate.Backup.Restore;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Raft;
+using Quorate.Replication.Recovering;
 using Quorate.Server.Replication;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
@@ -32,32 +33,48 @@ internal static class QuorumRecovery
         }
     }
 
+    /// <summary>
+    /// Returns where the new cluster must begin, so that it repeats no revision or term; null if it continues the old one,
+    /// because no write can be lost. It is also null if there are keys of the v2 API: only the old log keeps them for etcd.
+    /// </summary>
+    /// <param name="log">The WAL directory of the most complete member.</param>
+    public static RaisedStart? ChooseStart(SurvivingMembers survivors, string log, DateTimeOffset now)
+    {
+        DirectoryReport best = survivors.Best;
+        if (!survivors.MayHaveLost || best is { HasOldKeys: true, HasIgnoredOldKeys: false })
+        {
+            return null;
+        }
+
+        // Each entry that is not in the database adds at most one revision.
+        long last = best.Revision + best.Pending.Count();
+        DateTime written = Directory.GetFiles(log, "*.wal").Select(File.GetLastWriteTimeUtc).Append(DateTime.UnixEpoch).Max();
+        return new RaisedStart(RaisedRevision.Above(last, written, now),
+            RestoredTerm.Above(survivors.Reports.Max(report => report.Term), now));
+    }
+
     /// <summary>Copies a member's files to a new data directory, and makes it the only member. The originals stay.</summary>
     /// <param name="log">The member's WAL directory.</param>
-    public static void Apply(DirectoryReport best, string log, string output, IReadOnlyList<string> peerUrls)
+    /// <param name="raised">The result of <see cref="ChooseStart"/>.</param>
+    public static void Apply(DirectoryReport best, string log, string output, IReadOnlyList<string> peerUrls, RaisedStart? raised)
     {
         using var target = RestoreDirectories.Claim(output, wal: null);
-        if (best.DatabaseLoss is null)
-        {
-            CopyFiles(best, log, target);
-        }
-        else
+        if (best.DatabaseLoss is not null)
         {
             WriteForReplay(best, target);
         }
-
-        RecoveredMember.Write(LocalFileSystem.Instance, target.WalDirectory, best, peerUrls);
-        target.Complete();
-    }
-
-    private static void CopyFiles(DirectoryReport best, string log, RestoreDirectories target)
-    {
-        Copy([best.DatabasePath], target.SnapshotDirectory, _ => "db");
-        if (!best.NeedsNewLog)
+        else
         {
-            Copy(Directory.GetFiles($"{best.Path}/member/snap", "*.snap"), target.SnapshotDirectory, Path.GetFileName);
-            Copy(Directory.GetFiles(log, "*.wal"), target.WalDirectory, Path.GetFileName);
+            Copy([best.DatabasePath], target.SnapshotDirectory, _ => "db");
+            if (!best.NeedsNewLog && raised is null)
+            {
+                Copy(Directory.GetFiles($"{best.Path}/member/snap", "*.snap"), target.SnapshotDirectory, Path.GetFileName);
+                Copy(Directory.GetFiles(log, "*.wal"), target.WalDirectory, Path.GetFileName);
+            }
         }
+
+        RecoveredMember.Write(LocalFileSystem.Instance, target.WalDirectory, best, peerUrls, raised);
+        target.Complete();
     }
 
     /// <summary>

@@ -20,51 +20,24 @@ internal static class BackupRestore
     public const long DefaultLeaseSeconds = 86_400;
 
     /// <summary>
-    /// A restore raises the revision to the first multiple of this number that is more than this number above the last saved
-    /// revision. Clients may have seen revisions after the last saved one, and must not see those numbers again with other
-    /// content. At 1,600 writes a second, a cluster needs a week for this many revisions.
-    /// </summary>
-    private const long RevisionStep = 1_000_000_000;
-
-    /// <summary>
     /// Returns the plan for restoring a point: the last segment to read, the new revision and term, and the default time to live
-    /// of leases. All members must be restored with the same plan. The base snapshot is chosen later.
+    /// of leases. It depends on the clock, so all members must be restored with this one plan. The base snapshot is chosen later.
     /// </summary>
     /// <param name="keepsRevision">
     /// Whether the restored revision stays the current one, and earlier ones stay readable. Otherwise the revision and the term
     /// are raised.
     /// </param>
-    /// <param name="members">The number of members in the new cluster.</param>
-    /// <exception cref="BackupException">Other members may have been restored to that point with another revision.</exception>
-    public static RestorePlan Plan(BackupCatalog catalog, RestorePoint point, bool keepsRevision, int members,
-        TimeProvider time, long leaseSeconds = DefaultLeaseSeconds)
-    {
-        BackupSeries series = point.History;
-        var plan = new RestorePlan
+    public static RestorePlan Plan(BackupCatalog catalog, RestorePoint point, bool keepsRevision, DateTimeOffset now,
+        long leaseSeconds = DefaultLeaseSeconds) => new()
         {
-            History = series.Number,
+            History = point.History.Number,
             Revision = point.Revision,
             Steady = point.Steady,
-            LastSegment = series.LastNumber,
-            RaisedRevision = keepsRevision ? 0 : Raise(catalog.Histories),
-            Term = keepsRevision ? 0 : RestoredTerm.OfBackup(catalog, time.GetUtcNow()),
+            LastSegment = point.History.LastNumber,
+            RaisedRevision = keepsRevision ? 0 : catalog.Histories.Max(series => RevisionAbove(series, now)),
+            Term = keepsRevision ? 0 : RestoredTerm.OfBackup(catalog, now),
             LeaseSeconds = leaseSeconds,
         };
-
-        // All members of the new cluster must get the same revision. It depends on the last revision of all series, and a later
-        // series may have been begun by following the members that were restored a minute ago. So refuse if the later series
-        // change the result.
-        if (!keepsRevision && members > 1
-            && plan.RaisedRevision != Raise(catalog.Histories.Where(each => each.Number <= series.Number)))
-        {
-            throw new BackupException($"the backup has followed a restored cluster since {series.Name}, so this member "
-                + "might get another revision than the others.\nIf other members of the new cluster were restored already, use "
-                + "the --point that the first of them printed.\nIf this is the first, restore each member with "
-                + $"--point {RestorePointToken.Of(plan, series)}{string.Concat(point.Notes.Select(note => $"\n{note}"))}");
-        }
-
-        return plan;
-    }
 
     /// <summary>Writes the files of a member into the target's staging directory, and then moves them into place.</summary>
     /// <exception cref="BackupException">The plan needs files that have expired.</exception>
@@ -128,8 +101,8 @@ internal static class BackupRestore
         return new Result(start.Revision, time, token, notes, metadata.AreAccountsUncertain, metadata.GuessedLeases);
     }
 
-    private static long Raise(IEnumerable<BackupSeries> histories) =>
-        ((histories.Max(series => series.End) / RevisionStep) + 2) * RevisionStep;
+    private static long RevisionAbove(BackupSeries series, DateTimeOffset now) =>
+        RaisedRevision.Above(series.End, DateTimeOffset.FromUnixTimeMilliseconds(series.Segments.LastOrDefault().To), now);
 
     /// <param name="BaseRevision">The revision of the base snapshot that was used.</param>
     /// <param name="Time">

@@ -29,12 +29,13 @@ internal static class RestoredTerm
     public static ulong OfSnapshot(ulong stored, long revision, long bump) =>
         Math.Max(stored, (ulong)revision) + (ulong)Math.Max(bump, Margin);
 
+    public static ulong OfBackup(BackupCatalog catalog, DateTimeOffset now) => Above(catalog.Histories.Max(LastRecorded), now);
+
     /// <summary>
-    /// Returns the term for a restore from a backup. It adds the current time in seconds to the last recorded term, so that it
-    /// also exceeds the terms of earlier restores whose clusters the backup has never followed.
+    /// Adds the current time in seconds to the last term of a backup or a log, so that the result also exceeds the terms of the
+    /// clusters that were made from that source before.
     /// </summary>
-    public static ulong OfBackup(BackupCatalog catalog, DateTimeOffset now) =>
-        catalog.Histories.Max(LastRecorded) + (ulong)Math.Max(now.ToUnixTimeSeconds(), Margin);
+    public static ulong Above(ulong last, DateTimeOffset now) => last + (ulong)Math.Max(now.ToUnixTimeSeconds(), Margin);
 
     /// <summary>
     /// Sets the current term of a restored member, as if elections had failed until then. Its entries keep term 1, by which

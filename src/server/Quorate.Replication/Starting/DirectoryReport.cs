@@ -91,13 +91,16 @@ public sealed record DirectoryReport
     /// <summary>Like <see cref="Member"/>, but with what the directory still knows about a member that was removed.</summary>
     internal ClusterMember LastKnown => Cluster.Members.GetValueOrDefault(MemberId) ?? Former ?? Member;
 
+    /// <summary>The highest term that the member has seen.</summary>
+    internal ulong Term => Math.Max(State.Term, LastTerm);
+
     /// <summary>The entries whose effects are not in the database.</summary>
     internal IEnumerable<Entry> Pending => Entries.Where(entry => entry.Index > DatabaseIndex);
 
     internal ForcedRecovery Recovery => new(MemberId, Applied ?? Cluster, Pending, State, (LastIndex, LastTerm));
 
     /// <summary>
-    /// Whether a recovery must write a new log with <see cref="WalRebuilder"/>, because this one is damaged or removes its own
+    /// Whether a recovery must write a new log with <c>WalRebuilder</c>, because this one is damaged or removes its own
     /// member.
     /// </summary>
     internal bool NeedsNewLog => Damage is not null || Recovery.IsRemoved;

@@ -61,7 +61,13 @@ public static class RestoredMember
 
             if (bump > 0)
             {
-                Bump(backend, bump, tell);
+                // Count from the last row, as etcd does, even if a compaction has removed later ones. Members that different
+                // programs restore from one snapshot would otherwise start at different revisions.
+                long latest = LastRow(backend);
+                tell("bumping latest revision", [("latest-revision", latest), ("bump-amount", bump),
+                    ("new-latest-revision", latest + bump)]);
+                tell("marking revision compacted", [("revision", latest + bump)]);
+                RaiseRevision(backend, latest + bump);
             }
 
             foreach (ClusterMember member in members)
@@ -93,26 +99,17 @@ public static class RestoredMember
         log.SaveSnapshot(new WalSnapshot(count, 1, state));
     }
 
-    /// <summary>
-    /// Counts from the last row, as etcd does, even if a compaction has removed later ones. Members that different programs
-    /// restore from one snapshot would otherwise start at different revisions.
-    /// </summary>
-    private static void Bump(Backend backend, long bump, Action<string, (string Key, object? Value)[]> tell)
+    /// <summary>Makes a higher revision the current one, and marks all earlier ones as compacted.</summary>
+    internal static void RaiseRevision(Backend backend, long revision)
     {
-        long latest = 1;
-        using (BoltReadTransaction transaction = backend.BeginCopy())
-        {
-            BoltCursor cursor = transaction.Bucket(Buckets.Key)!.Cursor();
-            if (cursor.Last())
-            {
-                latest = RevisionKey.Decode(cursor.Key).Main;
-            }
-        }
+        backend.PutRow(revision, 0, isTombstone: false, []);
+        backend.Put(Buckets.Meta, MetaKeys.ScheduledCompaction, RevisionKey.Encode(revision, 0, false));
+    }
 
-        tell("bumping latest revision", [("latest-revision", latest), ("bump-amount", bump),
-            ("new-latest-revision", latest + bump)]);
-        backend.PutRow(latest + bump, 0, isTombstone: false, []);
-        tell("marking revision compacted", [("revision", latest + bump)]);
-        backend.Put(Buckets.Meta, MetaKeys.ScheduledCompaction, RevisionKey.Encode(latest + bump, 0, false));
+    private static long LastRow(Backend backend)
+    {
+        using BoltReadTransaction transaction = backend.BeginCopy();
+        BoltCursor cursor = transaction.Bucket(Buckets.Key)!.Cursor();
+        return cursor.Last() ? RevisionKey.Decode(cursor.Key).Main : 1;
     }
 }

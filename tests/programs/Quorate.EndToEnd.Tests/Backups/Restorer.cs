@@ -27,7 +27,7 @@ internal sealed class Restorer(IBackupStore store, string folder, string peerUrl
     {
         var catalog = BackupCatalog.Load(store);
         var point = RestorePoint.Find(catalog, request);
-        RestorePlan plan = BackupRestore.Plan(catalog, point, keepsRevision, members: 1, TimeProvider.System);
+        RestorePlan plan = BackupRestore.Plan(catalog, point, keepsRevision, DateTimeOffset.UtcNow);
         return Run(catalog, plan) with { Point = point };
     }
 

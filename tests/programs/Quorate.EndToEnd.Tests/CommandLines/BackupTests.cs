@@ -89,7 +89,8 @@ public sealed class BackupTests : IDisposable
         Assert.Contains("--history history-0003", (await backup.RunAsync("restore", place)).Error, StringComparison.Ordinal);
         Assert.Equal(0, (await backup.RunAsync("accept", "history-0003")).ExitCode);
         restored = await backup.RunAsync("restore", place);
-        Assert.Contains("was raised to 2000000000,", restored.Output, StringComparison.Ordinal);
+        long raised = long.Parse(restored.Output.Split("was raised to ")[1].Split(',')[0]);
+        Assert.InRange(raised, 2_000_000_000, long.MaxValue);
         member.Restart();
         Assert.Equal("new\n8\n", await ctl.RunAsync("get", "new"));
         Command watch = await ctl.TryAsync("watch", "new", "--rev=8");
@@ -99,7 +100,7 @@ public sealed class BackupTests : IDisposable
         // restored cluster.
         await ctl.RunAsync("put", "new", "9");
         backup.Start();
-        await backup.HasHashAsync(2_000_000_001);
+        await backup.HasHashAsync(raised + 1);
     }
 
     [Fact]

@@ -59,10 +59,9 @@ public sealed class PackageLifeCycleTests : IAsyncLifetime
 
         await Task.WhenAll(second.ShellAsync(Wipe), third.ShellAsync(Wipe));
         await Task.WhenAll(second.StartAsync(), third.StartAsync());
-        string[] steps = ManualShell.Blocks("runbooks/lost-quorum.md", "Recover with systemd", "package");
-        Assert.Contains("the quorum is lost", await first.ShellAsync(steps[0]));
-        await first.ShellAsync(steps[1].Replace("systemctl start quorate", "true", StringComparison.Ordinal));
-        await first.StartAsync();
+        const string Page = "runbooks/lost-quorum.md";
+        Assert.Contains("the quorum is lost", await first.ShellAsync(ManualShell.Block(Page, "2. Choose a survivor", "package")));
+        await first.ShellAsync(ManualShell.Block(Page, "3. Make it a cluster of one", "package"));
         await CheckAsync("recovered");
     }
 

@@ -125,11 +125,11 @@ internal sealed class BackedUpMember : IAsyncDisposable
         () => condition() || (_run?.Task.Exception is { } failure ? throw failure : false), () => Report.Log);
 
     /// <summary>Restores the backup into a new data directory. The running cluster is not changed.</summary>
-    public Restored Restore(RequestedRestorePoint request, bool isExact = false, int members = 1)
+    public Restored Restore(RequestedRestorePoint request, bool isExact = false)
     {
         BackupCatalog catalog = Catalog;
         var point = RestorePoint.Find(catalog, request);
-        Restored restored = RestoreAs(BackupRestore.Plan(catalog, point, isExact, members, Clock));
+        Restored restored = RestoreAs(BackupRestore.Plan(catalog, point, isExact, Clock.GetUtcNow()));
         return restored with { Notes = string.Join('\n', [.. point.Notes, restored.Notes]) };
     }
 

@@ -174,7 +174,7 @@ public sealed class HistoryTests
         await member.StartBackupAsync();
         await member.Client.PutAsync("a", "1");
         await member.SettleAsync();
-        BackedUpMember.Restored first = member.Restore(new(), members: 3);
+        BackedUpMember.Restored first = member.Restore(new());
         string identity = IdentityOf(first);
 
         // The old cluster keeps running, and a user is added to it. Adding a user does not change the revision.
@@ -182,14 +182,12 @@ public sealed class HistoryTests
         await member.SettleAsync();
         await member.StopBackupAsync();
         await member.ReplaceClusterAsync(first.Directory);
-        await member.Client.PutAsync("b", "1");
+        long revision = await member.Client.PutAsync("b", "1");
         await member.StartBackupAsync();
         await member.AwaitHashAsync();
-        Assert.Contains("revision 2000000001 has the cluster's hash", member.Verify().Findings, StringComparison.Ordinal);
+        Assert.Contains($"revision {revision} has the cluster's hash", member.Verify().Findings, StringComparison.Ordinal);
 
         Assert.Equal(1, member.Report.IsUnexpected.Value);
-        Assert.Contains("use the --point", Assert.Throws<BackupException>(() =>
-            member.Restore(new() { Revision = 2 }, members: 3)).Message, StringComparison.Ordinal);
         BackedUpMember.Restored second = member.RestoreAs(RestorePointToken.Parse(first.Token, member.Catalog));
         Assert.Equal((first.Token, identity), (second.Token, IdentityOf(second)));
         Assert.NotEqual(identity, IdentityOf(member.Restore(new() { Revision = 2 })));

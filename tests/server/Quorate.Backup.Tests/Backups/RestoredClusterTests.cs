@@ -62,8 +62,30 @@ public sealed class RestoredClusterTests
         }
     }
 
+    /// <summary>The backup follows only the first restored cluster, which is ahead of the clock by one margin.</summary>
     [Fact]
-    public async Task Members_that_are_restored_with_one_token_get_the_same_term_at_any_time()
+    public async Task Each_restore_of_a_backup_starts_above_what_the_cluster_before_it_can_have_written()
+    {
+        await using BackedUpMember member = await BackedUpMember.StartAsync();
+        await member.StartBackupAsync();
+        await member.StopBackupAsync();
+        for (int round = 0; round < 3; round++)
+        {
+            long before = await member.Client.PutAsync("key", "value");
+            if (round == 1)
+            {
+                await member.StartBackupAsync();
+                await member.StopBackupAsync();
+            }
+
+            member.Clock.Pass(TimeSpan.FromMinutes(1));
+            await member.ReplaceClusterAsync(member.Restore(new RequestedRestorePoint { History = "history-0001" }).Directory);
+            Assert.InRange(await member.Client.PutAsync("key", "value"), before + (59 * 100_000), 99_999_999_999_999);
+        }
+    }
+
+    [Fact]
+    public async Task Members_that_are_restored_with_one_token_get_the_same_revision_and_term_at_any_time()
     {
         await using BackedUpMember member = await BackedUpMember.StartAsync();
         member.LoadRecorded("FirstRelease");
@@ -71,10 +93,11 @@ public sealed class RestoredClusterTests
         await member.ReplaceClusterAsync(first.Directory);
         ulong term = await TermAsync(member.Client);
         Assert.InRange(term, 1_000_000_000UL, ulong.MaxValue);
+        long revision = await member.Client.PutAsync("key", "value");
 
         member.Clock.Pass(TimeSpan.FromHours(1));
         await member.ReplaceClusterAsync(member.RestoreAs(RestorePointToken.Parse(first.Token, member.Catalog)).Directory);
-        Assert.Equal(term, await TermAsync(member.Client));
+        Assert.Equal((term, revision), (await TermAsync(member.Client), await member.Client.PutAsync("key", "value")));
     }
 
     private static async Task<ulong> TermAsync(EtcdClient client) => (await client.GetStatusAsync()).Term;

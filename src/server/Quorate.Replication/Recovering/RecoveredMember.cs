@@ -1,5 +1,6 @@
 using System.ComponentModel;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Recovering;
 using Quorate.Replication.Starting;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
@@ -21,25 +22,28 @@ public static class RecoveredMember
     /// <param name="wal">The directory that contains the copy of the log, beside the copy of the directory "snap".</param>
     /// <param name="report">The state of the original data directory.</param>
     public static void Write(IFileSystem files, string wal, DirectoryReport report) =>
-        Write(files, wal, report, report.LastKnown.PeerUrls is { Count: > 0 } known ? known : [DefaultPeerUrl]);
+        Write(files, wal, report, report.LastKnown.PeerUrls is { Count: > 0 } known ? known : [DefaultPeerUrl], null);
 
     /// <summary>
     /// Appends entries to the log that remove all other members, and sets this member's peer URLs. If the report has
-    /// <see cref="DirectoryReport.NeedsNewLog"/>, a new log is written, and the copy of the old one may be missing.
+    /// <see cref="DirectoryReport.NeedsNewLog"/>, or the revision is raised, a new log is written, and the copy of the old one
+    /// may be missing.
     /// </summary>
     /// <param name="peerUrls">The URLs that the member has afterwards.</param>
-    internal static void Write(IFileSystem files, string wal, DirectoryReport report, IReadOnlyList<string> peerUrls)
+    /// <param name="raised">Null to keep the revision, its history and the term.</param>
+    internal static void Write(IFileSystem files, string wal, DirectoryReport report, IReadOnlyList<string> peerUrls,
+        RaisedStart? raised)
     {
         string member = DurableDirectories.ParentOf(Path.GetFullPath(wal));
         ForcedRecovery recovery = report.Recovery;
-        if (report.NeedsNewLog)
+        if (report.NeedsNewLog || raised is not null)
         {
             if (files.DirectoryExists(wal))
             {
                 files.DeleteDirectory(wal);
             }
 
-            recovery = WalRebuilder.Write(files, $"{member}/snap", wal, report, report.LastKnown with { PeerUrls = peerUrls });
+            recovery = WalRebuilder.Write(files, member, wal, report, report.LastKnown with { PeerUrls = peerUrls }, raised);
         }
 
         var lineage = new LineageFile(files, member);

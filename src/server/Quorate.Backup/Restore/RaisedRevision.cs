@@ -1,0 +1,40 @@
+namespace Quorate.Backup.Restore;
+
+/// <summary>
+/// Chooses the first revision of a cluster that may lack acknowledged writes of an earlier one. Clients have seen the revisions
+/// of those writes, and would miss changes or accept old fencing tokens if the numbers came again.
+/// </summary>
+/// <remarks>
+/// The source does not know which clusters were made from it before, so the result grows with the clock, faster than a cluster
+/// writes. It is the higher of two counts at that rate, plus a margin. One begins at a fixed date, so it orders clusters from
+/// different sources. The other begins at the source's last revision and time. It takes over if an earlier margin has put the
+/// source ahead of the first count, or if the clock is wrong. Neither adds time that an earlier restore has added already, so
+/// revisions stay below 10^14, which is all that Lua's JSON keeps exactly.
+/// </remarks>
+internal static class RaisedRevision
+{
+    private const long PerMillisecond = 100;
+
+    /// <summary>It covers the writes that the source lacks if the clock tells nothing: two weeks at 1,600 a second.</summary>
+    private const long Margin = 2_000_000_000;
+
+    private static readonly DateTimeOffset s_firstDate = new(2025, 1, 1, 0, 0, 0, TimeSpan.Zero);
+
+    /// <summary>A later clock is taken to be wrong. The first count is near 9 * 10^13 then.</summary>
+    private static readonly DateTimeOffset s_lastDate = new(2053, 1, 1, 0, 0, 0, TimeSpan.Zero);
+
+    /// <summary>It bounds what a wrong time, of the source or of this host, can add to the second count.</summary>
+    private static readonly TimeSpan s_longestLead = TimeSpan.FromDays(30);
+
+    /// <param name="last">The highest revision in the source.</param>
+    /// <param name="written">When the source was last written.</param>
+    public static long Above(long last, DateTimeOffset written, DateTimeOffset now)
+    {
+        long sinceDate = now < s_lastDate ? Count(now - s_firstDate) : 0;
+        long sinceSource = last + Count(now - written);
+        long least = Math.Max(sinceDate, last);
+        return Math.Clamp(sinceSource, least, least + Count(s_longestLead)) + Margin;
+    }
+
+    private static long Count(TimeSpan time) => (long)time.TotalMilliseconds * PerMillisecond;
+}

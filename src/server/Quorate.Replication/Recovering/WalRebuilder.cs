@@ -1,0 +1,71 @@
+using Google.Protobuf;
+using Quorate.Mvcc.Backing;
+using Quorate.Protocol;
+using Quorate.Raft;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
+using Quorate.Server.Membership;
+using Quorate.Server.Replication;
+using Quorate.Storage.Files;
+using Quorate.Storage.Schema;
+using Quorate.Storage.Wal;
+
+namespace Quorate.Replication.Recovering;
+
+/// <summary>
+/// Writes a new log for a copy of a database whose own log cannot be continued: it is damaged, it removes its member, or the
+/// revision must be raised. The database first gets all writes of the old log. The new log has only a snapshot of it, in which
+/// the member is a voter.
+/// </summary>
+/// <remarks>
+/// The revision is raised after those writes, because a transaction among them may compare revisions. And the old entries must
+/// go, because a new member that replayed them would miss the raise.
+/// </remarks>
+internal static class WalRebuilder
+{
+    /// <summary>
+    /// Writes the new log and its snapshot, and returns the recovery that will append the removals of the other members to it.
+    /// </summary>
+    /// <param name="memberDirectory">The directory that contains "snap" with the copy of the database.</param>
+    /// <param name="own">The member that is being recovered, with the peer URLs that it has afterwards.</param>
+    /// <param name="raised">Null to keep the revision, its history and the term.</param>
+    public static ForcedRecovery Write(IFileSystem files, string memberDirectory, string walDirectory, DirectoryReport report,
+        ClusterMember own, RaisedStart? raised)
+    {
+        // A snapshot cannot have the index 0, so use at least 1. Skipping entry 1 loses no data, because the first entry of every
+        // log only adds a member.
+        ulong index = Math.Max(Math.Max(report.LastIndex, report.DatabaseIndex), 1);
+        ulong term = raised?.Term ?? Math.Max(report.Term, 1);
+        ClusterView view = report.Cluster with
+        {
+            Members = new Dictionary<ulong, ClusterMember>(report.Cluster.Members) { [own.Id] = own with { IsLearner = false } },
+            Removed = report.Cluster.Removed.Where(id => id != own.Id).ToHashSet(),
+        };
+        ConfState configuration = view.ToConfState();
+        using (Backend backend = Backend.Open(files, $"{memberDirectory}/snap/db"))
+        {
+            var cluster = new ClusterStore(view.ClusterId, backend, int.MaxValue);
+            cluster.Adopt(V2Membership.Of(view));
+            OfflineApplier.Apply(backend, cluster, report.Pending, new MarkerFile(files, memberDirectory, "skipped-entry"));
+            view = cluster.View;
+            if (raised is not null)
+            {
+                RestoredMember.RaiseRevision(backend, raised.Revision);
+            }
+
+            backend.Put(Buckets.Meta, MetaKeys.ConfState, ConfStateJson.Encode(configuration));
+            backend.SetConsistentIndex(index, term);
+            backend.Commit();
+        }
+
+        var state = new HardState(term, own.Id, index);
+        new SnapshotFiles(files, $"{memberDirectory}/snap")
+            .Save(new Snapshot(new SnapshotMetadata(index, term, configuration), V2Membership.Of(view).ToJson()));
+        using WriteAheadLog log = WriteAheadLog.Create(files, walDirectory,
+            new Metadata { NodeID = own.Id, ClusterID = view.ClusterId }.ToByteArray());
+        log.SaveSnapshot(new WalSnapshot(index, term, configuration));
+        log.Append(state, []);
+        log.Sync();
+        return new ForcedRecovery(own.Id, view, [], state, (index, term));
+    }
+}

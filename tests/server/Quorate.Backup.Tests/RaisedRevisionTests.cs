@@ -1,0 +1,61 @@
+using Quorate.Backup.Restore;
+
+namespace Quorate.Backup.Tests;
+
+public sealed class RaisedRevisionTests
+{
+    private const long Limit = 100_000_000_000_000;
+
+    private static readonly DateTimeOffset s_today = new(2030, 6, 1, 0, 0, 0, TimeSpan.Zero);
+
+    /// <summary>Each source is the cluster before, which has written at the highest rate for a minute or a day.</summary>
+    [Fact]
+    public void A_thousand_restores_in_a_row_rise_and_keep_fourteen_digits()
+    {
+        (long last, DateTimeOffset now) = (5, s_today);
+        for (int restore = 0; restore < 1000; restore++)
+        {
+            long first = RaisedRevision.Above(last, now, now);
+            Assert.InRange(first, last + 2_000_000_000, Limit - 1);
+            int seconds = restore % 2 == 0 ? 60 : 86_400;
+            (last, now) = (first + (seconds * 100_000L), now.AddSeconds(seconds));
+        }
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(3)]
+    public void A_later_restore_from_the_same_source_overtakes_the_earlier_one(int restoresBefore)
+    {
+        long last = Enumerable.Range(0, restoresBefore)
+            .Aggregate(5L, (source, _) => RaisedRevision.Above(source, s_today, s_today));
+        foreach (int minutes in (int[])[0, 1, 160, 330, 1000, 43_199, 43_200, 1_000_000])
+        {
+            DateTimeOffset now = s_today.AddMinutes(minutes);
+            Assert.Equal(RaisedRevision.Above(last, s_today, now) + 6_000_000,
+                RaisedRevision.Above(last, s_today, now.AddMinutes(1)));
+        }
+    }
+
+    [Fact]
+    public void A_restore_from_an_older_source_overtakes_one_from_a_newer_source() => Assert.Equal(
+        RaisedRevision.Above(900_000, s_today, s_today) + 6_000_000,
+        RaisedRevision.Above(5, s_today.AddYears(-1), s_today.AddMinutes(1)));
+
+    [Theory]
+    [InlineData(1970, 2030)]
+    [InlineData(2030, 1970)]
+    [InlineData(2030, 2029)]
+    [InlineData(2030, 2052)]
+    [InlineData(2030, 9999)]
+    [InlineData(9999, 2030)]
+    public void With_a_wrong_clock_it_keeps_the_margin_and_the_limit(int written, int now)
+    {
+        foreach (long last in (long[])[5, RaisedRevision.Above(5, s_today, s_today)])
+        {
+            Assert.InRange(RaisedRevision.Above(last, s_today.AddYears(written - 2030), s_today.AddYears(now - 2030)),
+                last + 2_000_000_000, Limit - 1);
+        }
+    }
+}
