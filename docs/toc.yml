@@ -22,6 +22,7 @@
     - href: operations/spares.md
     - href: operations/autoscaling.md
     - href: operations/replicas.md
+    - href: operations/standby-site.md
     - href: operations/configuring.md
     - href: operations/securing.md
     - href: operations/authentication.md

@@ -2,6 +2,7 @@
 // It is a process of its own so that it has the network and the resolver of its host.
 // Arguments: NAME LOCK_SECONDS CONNECTION_STRING
 // With the arguments "quorate NAME URLS" or "dotnet-etcd NAME URLS", it is an application of the client matrix (README.md).
+// With the arguments "cache CONNECTION_STRING", it prints the keys below /keys/ that an EtcdCache has, at each change.
 using Quorate;
 using Quorate.Client;
 using Quorate.Workload;
@@ -11,6 +12,18 @@ if (args is ["quorate" or "dotnet-etcd", _, _])
     await (args[0] == "quorate"
         ? Applications.RunQuorateAsync(args[1], args[2])
         : Applications.RunDotnetEtcdAsync(args[1], args[2]));
+    return;
+}
+
+if (args is ["cache", string connection])
+{
+    await using var cached = new EtcdClient(connection);
+    await using EtcdCache cache = await cached.OpenCacheAsync(KeyRange.Prefix("/keys/"));
+    await foreach (CacheView view in cache.ViewsAsync())
+    {
+        Console.WriteLine($"cached [{string.Join(' ', view.Pairs.Select(pair => pair.KeyText))}]");
+    }
+
     return;
 }
 
