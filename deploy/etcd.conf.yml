@@ -120,8 +120,9 @@ data-dir: /var/lib/etcd/data
 #auth-token-ttl: 300
 # Cost of hashing a password, 4 to 31: each step doubles it.
 #bcrypt-cost: 10
-# Pages that may call from a browser, and names under which plain HTTP may call this member.
-#cors: "*"
+# Pages that may call from a browser, besides the cluster's own consoles; "*" for all.
+# cors: https://dashboard.example:443
+# Names under which plain HTTP may call this member.
 #host-whitelist: "*"
 
 # ---- Limits ----

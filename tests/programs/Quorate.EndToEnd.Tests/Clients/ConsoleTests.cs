@@ -38,7 +38,7 @@ public sealed class ConsoleTests
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--max-request-bytes=12000000");
         string printed = await RunAsync(cluster, "quietLog", "edit", "history", "values", "text", "deletion", "links", "keyboard",
             "watch", "recent", "leases", "limits", "sizes", "load", "commands",
-            "widths", "themes", "delivery", "openToAll", "firstView",
+            "widths", "themes", "delivery", "otherSite", "firstView",
             "undo", "refusedUndo", "afterCompaction", "slowTree", "phoneTree", "unknownAuthor", "foreignNames");
         TestContext.Current.TestOutputHelper?.WriteLine(printed);
     }
@@ -58,7 +58,7 @@ public sealed class ConsoleTests
     {
         await ConsoleBrowser.RequireAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--bcrypt-cost=4", "--snapshot-count=1",
-            "--snapshot-catchup-entries=1");
+            "--snapshot-catchup-entries=1", "--cors=*");
         using (var connection = new Connection(cluster.Members[0]))
         {
             await PutAsync(connection, "/app/mine", "1"u8.ToArray());
@@ -92,7 +92,7 @@ public sealed class ConsoleTests
         const int InTransaction = 100, AtOnce = 16;
         int count = TestSize.Of(usual: 100_000, full: 1_000_000);
         await ConsoleBrowser.RequireAsync();
-        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--unsafe-no-fsync");
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--unsafe-no-fsync", "--cors=*");
         using (var connection = new Connection(cluster.Members[0]))
         {
             await Parallel.ForAsync(0, count / InTransaction, new ParallelOptions { MaxDegreeOfParallelism = AtOnce },
@@ -107,7 +107,8 @@ public sealed class ConsoleTests
             });
         }
 
-        await RunAsync(cluster, $"many {count}", "searchMany 10000", "tooLargeToMove", "whichCluster", "exported", "manyLeases");
+        await RunAsync(cluster, $"many {count}", "searchMany 10000", "tooLargeToMove", "whichCluster", "exported", "manyLeases",
+            "openToAll");
     }
 
     [Fact]
@@ -167,9 +168,14 @@ public sealed class ConsoleTests
     {
         await ConsoleBrowser.RequireAsync();
         string shared = Host.Loopback().ClientUrl;
-        await using TestCluster cluster =
-            await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd], $"--advertise-client-urls={shared}");
-        await RunAsync(cluster, "tunnel", $"sharedUrl {shared} {cluster.Members[1].Host.ClientUrl}");
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd],
+            $"--advertise-client-urls={shared}", "--cors=http://listed.test:80");
+        string directory = Directory.CreateTempSubdirectory("quorate-console-").FullName;
+        using var authority = new TestAuthority(directory);
+        authority.Sign("balancer", host: "unlisted.test").Dispose();
+        await RunAsync(cluster, "tunnel", $"hostNames {Path.Combine(directory, "balancer")}",
+            $"sharedUrl {shared} {cluster.Members[1].Host.ClientUrl}");
+        Directory.Delete(directory, recursive: true);
     }
 
     private static async Task WorkAsync(string program, string host, params string[] further)

@@ -53,15 +53,15 @@ async function writeFromOtherOrigin(consolePage, key) {
   server.close();
 }
 
-/** A page whose origin is not in the list of --cors cannot write. */
+/** A page whose origin is not in --cors, which is empty by default, cannot write. */
 export async function otherSite() {
   await writeFromOtherOrigin(await open('members'), '/foreign');
   assert.equal((await call('/v3/kv/range', { key: base64('/foreign') })).kvs, undefined);
 }
 
 /**
- * Without --cors and auth, any origin can write, as with etcd. This also proves that the cross-origin requests that other
- * scenarios expect to be rejected are well-formed.
+ * With --cors='*' and without auth, any origin can write, as with etcd. This also proves that the cross-origin requests that
+ * other scenarios expect to be rejected are well-formed.
  */
 export async function openToAll() {
   await writeFromOtherOrigin(await open('members'), '/foreign');

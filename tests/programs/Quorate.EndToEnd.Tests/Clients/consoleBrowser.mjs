@@ -23,6 +23,8 @@ const browser = await chromium.launch({
     '--disable-gpu',
     '--disable-software-rasterizer',
     '--no-first-run',
+    '--no-proxy-server',
+    '--host-resolver-rules=MAP *.test 127.0.0.1',
   ],
 });
 
@@ -58,7 +60,7 @@ export async function open(place, { from = `${base}/console/`, ...options } = {}
   context.setDefaultTimeout(40_000);
   const page = await context.newPage();
   const checkAddress = (address) => {
-    if (!new URL(address).hostname.startsWith('127.')) {
+    if (!/^127\.|\.test$/.test(new URL(address).hostname)) {
       fault ??= new Error(`a request to ${address}`);
     }
   };

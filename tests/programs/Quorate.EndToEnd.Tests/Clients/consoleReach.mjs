@@ -7,7 +7,8 @@ import http2 from 'node:http2';
 import { connect, createServer } from 'node:net';
 import { extname } from 'node:path';
 import { pipeline } from 'node:stream';
-import { base, button, call, logIn, open, row, serve } from './consoleBrowser.mjs';
+import tls from 'node:tls';
+import { base, button, call, logIn, open, put, row, serve } from './consoleBrowser.mjs';
 import { start } from './consoleMembers.mjs';
 
 async function defragment(page, name) {
@@ -26,6 +27,38 @@ export async function tunnel() {
   await page.getByRole('link', { name: 'Maintenance' }).click();
   await defragment(page, 'm2');
   await page.getByText('m2 cannot be reached from here').waitFor();
+}
+
+/**
+ * Behind a balancer, the console works under a host name that --cors lists, and under any name if the balancer ends TLS. Under
+ * another name, which DNS rebinding would give too, it shows the flag to add.
+ */
+export async function hostNames(certificate) {
+  const { port, hostname } = new URL(base);
+  const forward = (socket) => pipeline(socket, connect(port, hostname), socket, () => {});
+  const [cert, key] = await Promise.all(['crt', 'key'].map((kind) => readFile(`${certificate}.${kind}`)));
+  const servers = [createServer(forward), tls.createServer({ cert, key }, forward)];
+  await Promise.all(servers.map((server) => once(server.listen(0, '127.0.0.1'), 'listening')));
+  const [plain, secure] = servers.map((server) => server.address().port);
+
+  for (const origin of [`http://listed.test:${plain}`, `https://unlisted.test:${secure}`]) {
+    const page = await open('watch?prefix=%2Fnamed', { from: `${origin}/console/`, ignoreHTTPSErrors: true });
+    await page.getByRole('status').filter({ hasText: 'Live' }).waitFor();
+    await put('/named', origin);
+    await page.locator('.events li', { hasText: origin }).waitFor();
+    await page.getByRole('link', { name: 'Members' }).click();
+    await row(page, 'm2').waitFor();
+  }
+
+  const refused = `http://unlisted.test:${plain}`;
+  const page = await open('members', { from: `${refused}/console/` });
+  await page.getByText(`add --cors=${refused} `).first().waitFor();
+  const results = await page.evaluate(async () => {
+    const { status } = await fetch('/v3/kv/range', { method: 'POST', body: JSON.stringify({ key: btoa('/named') }) });
+    const socket = new WebSocket(`ws://${location.host}/v3/kv/range`);
+    return [status, (await new Promise((resolve) => (socket.onopen = socket.onerror = resolve))).type];
+  });
+  assert.deepEqual(results, [403, 'error']);
 }
 
 /** An action reaches its member through a balancer of connections, and is refused if the URL cannot be relied on. */

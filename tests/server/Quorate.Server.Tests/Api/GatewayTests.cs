@@ -257,10 +257,11 @@ public sealed class GatewayTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task An_OPTIONS_request_returns_CORS_headers_that_allow_all_origins()
+    public async Task An_OPTIONS_request_returns_the_CORS_headers_of_etcd_if_all_origins_are_allowed()
     {
-        using HttpResponseMessage response = await _server.Http.SendAsync(new HttpRequestMessage(HttpMethod.Options,
-            "/v3/kv/range"));
+        await using TestServer open = await TestServer.StartAsync(api: new() { CorsOrigins = ["*"] });
+        using HttpResponseMessage response =
+            await open.Http.SendAsync(new HttpRequestMessage(HttpMethod.Options, "/v3/kv/range"));
         Assert.Equal(200, (int)response.StatusCode);
         Assert.Equal("", await response.Content.ReadAsStringAsync());
         Assert.Equal("*", response.Headers.GetValues("Access-Control-Allow-Origin").Single());

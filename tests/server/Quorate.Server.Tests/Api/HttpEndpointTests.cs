@@ -153,13 +153,15 @@ public sealed class HttpEndpointTests
     /// </summary>
     [Theory]
     [InlineData("*", "http://evil.example", 200)]
+    [InlineData("", "http://evil.example", 403)]
+    [InlineData("", "", 200)]
     [InlineData("http://a.example:80", "http://evil.example", 403)]
     [InlineData("http://a.example:80", "http://a.example", 200)]
     [InlineData("http://a.example:80", "", 200)]
     public async Task A_put_over_HTTP_is_rejected_if_the_cors_flag_does_not_allow_its_Origin_header(
         string cors, string origin, int expected)
     {
-        await using TestServer server = await TestServer.StartAsync(api: new ApiOptions { CorsOrigins = [cors] });
+        await using TestServer server = await TestServer.StartAsync(api: cors == "" ? null : new() { CorsOrigins = [cors] });
         using var request = new HttpRequestMessage(HttpMethod.Post, "/v3/kv/put")
         {
             Content = new StringContent("""{"key":"aw==","value":"dg=="}""", Encoding.UTF8, "text/plain"),

@@ -38,10 +38,10 @@ public sealed record ApiOptions
     public bool EnableGateway { get; init; } = true;
 
     /// <summary>
-    /// The origins of the web pages that may call this member from a browser (CORS). A * or an empty list allows all, except for
-    /// requests with a client certificate.
+    /// The origins of the web pages that may call this member from a browser (CORS), besides the cluster's own consoles. A *
+    /// allows all, except for requests with a client certificate.
     /// </summary>
-    public IReadOnlyList<string> CorsOrigins { get; init; } = ["*"];
+    public IReadOnlyList<string> CorsOrigins { get; init; } = [];
 
     /// <summary>
     /// The names that are accepted in the Host header of HTTP requests without TLS, against DNS rebinding; * for all. gRPC calls

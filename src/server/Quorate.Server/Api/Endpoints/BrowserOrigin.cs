@@ -1,5 +1,8 @@
+using System.Net;
 using Microsoft.AspNetCore.Http;
+using Microsoft.Net.Http.Headers;
 using Quorate.Http.Rpc;
+using Quorate.Transport;
 
 namespace Quorate.Server.Api.Endpoints;
 
@@ -27,25 +30,72 @@ internal static class BrowserOrigin
             return "";
         }
 
-        return Uri.TryCreate(request.Headers.Referer, UriKind.Absolute, out Uri? page)
-            ? page.GetLeftPart(UriPartial.Authority)
-            : "null";
+        return Parse(request.Headers.Referer.ToString())?.GetLeftPart(UriPartial.Authority) ?? "null";
     }
 
     /// <summary>
-    /// Whether the list contains an origin, as it is or with its scheme's default port added. Browsers omit that port, whereas
-    /// the URLs in the list may spell it out.
+    /// Whether a browser has sent the request, even one without an Origin header. A page may be able to change the User-Agent
+    /// header, but it cannot remove Accept-Language, and it can do neither in a WebSocket handshake.
     /// </summary>
-    public static bool IsListed(string origin, IReadOnlyList<string> origins) =>
-        origins.Contains(origin)
-        || (Uri.TryCreate(origin, UriKind.Absolute, out Uri? uri) && uri.IsDefaultPort
-            && origins.Contains($"{origin}:{uri.Port}"));
+    public static bool IsBrowser(HttpRequest request) => request.Headers.ContainsKey(HeaderNames.AcceptLanguage)
+        || request.Headers.UserAgent.ToString().StartsWith("Mozilla/", StringComparison.Ordinal);
 
     /// <summary>
-    /// Whether the page comes from this server itself. Behind a reverse proxy the Host header may differ from the origin, so the
-    /// browser's Sec-Fetch-Site header is accepted too.
+    /// Returns an origin in the form that --cors takes, which has a port even where browsers omit it. Returns null if the origin
+    /// has no such form, like that of a local file.
     /// </summary>
-    public static bool IsOwn(string origin, HttpRequest request) =>
-        request.Headers["Sec-Fetch-Site"] == "same-origin"
-        || string.Equals(origin, $"{request.Scheme}://{request.RawHost().Value}", StringComparison.OrdinalIgnoreCase);
+    public static string? WithPort(string origin) =>
+        Parse(origin) is { Scheme: "http" or "https" } page ? $"{page.Scheme}://{page.Host}:{page.Port}" : null;
+
+    public static bool IsListed(string origin, IEnumerable<string> urls) =>
+        WithPort(origin) is { } wanted && urls.Any(url => WithPort(url) == wanted);
+
+    /// <summary>
+    /// Whether the page comes from the place to which it sends the request. That may be a reverse proxy, which can end TLS and
+    /// change the Host header. The browser's Sec-Fetch-Site header is not enough to see through that, because WebSocket
+    /// handshakes and plain HTTP may lack it.
+    /// </summary>
+    public static bool IsOwn(string origin, HttpRequest request)
+    {
+        if (request.Headers["Sec-Fetch-Site"] == "same-origin" || IsOfWebSocketLibrary(origin, request))
+        {
+            return true;
+        }
+
+        // A page of another origin cannot set X-Forwarded-Host, because the response to its preflight does not allow that header.
+        string[] hosts = [request.Headers.Host.ToString(), request.Headers["X-Forwarded-Host"].ToString()];
+        return Parse(origin) is { } page && (page.Scheme == "https" || page.Scheme == request.Scheme)
+            && (hosts.Any(host => IsListed(origin, [$"{page.Scheme}://{host}"]))
+                || (page.Scheme != request.Scheme && hosts.Contains(page.Host)));
+    }
+
+    /// <summary>
+    /// Whether a page that seems to be this server's own may belong to a stranger, who has pointed the name of a website at this
+    /// server (DNS rebinding). TLS rules that out, and so does a host that no stranger controls.
+    /// </summary>
+    /// <param name="knownHosts">The host names that the operator has given.</param>
+    public static bool MayBeRebound(string origin, HttpRequest request, IEnumerable<string> knownHosts)
+    {
+        if (request.IsHttps || ClientEndpoint.IsHttps(origin) || IsOfWebSocketLibrary(origin, request))
+        {
+            return false;
+        }
+
+        // Browsers resolve the names below localhost to loopback themselves (RFC 6761 §6.3).
+        string host = HostOf(origin) ?? request.RawHost().Host;
+        return !IPAddress.TryParse(host, out _) && !$".{host}".EndsWith(".localhost", StringComparison.Ordinal)
+            && !knownHosts.Contains(host, StringComparer.OrdinalIgnoreCase);
+    }
+
+    public static string? HostOf(string url) => Parse(url)?.Host;
+
+    /// <summary>
+    /// Whether no page is involved, and a WebSocket library has derived the origin from the URL that it calls. Libraries differ
+    /// in the scheme and the port that they put there.
+    /// </summary>
+    private static bool IsOfWebSocketLibrary(string origin, HttpRequest request) =>
+        request.HttpContext.WebSockets.IsWebSocketRequest && !IsBrowser(request)
+        && string.Equals(HostOf(origin), request.RawHost().Host, StringComparison.OrdinalIgnoreCase);
+
+    private static Uri? Parse(string url) => Uri.TryCreate(url, UriKind.Absolute, out Uri? parsed) ? parsed : null;
 }

@@ -40,8 +40,8 @@ internal static class HttpAccessCheck
         // exempt: that page is the console, which asks for a login anyway.
         string origin = BrowserOrigin.Of(context.Request);
         bool isOfMember = origin.Length > 0
-            && BrowserOrigin.IsListed(origin, [.. services.Member.Cluster.Sorted.SelectMany(member => member.ClientUrls)]);
-        bool isConsole = isOfMember || (origin.Length > 0 && BrowserOrigin.IsOwn(origin, context.Request));
+            && BrowserOrigin.IsListed(origin, services.Member.Cluster.Sorted.SelectMany(member => member.ClientUrls));
+        bool isConsole = isOfMember || (origin.Length > 0 && IsOwnPage(origin, context.Request, services));
         if (isTls && services.Options.ClientCertAuth && services.Options.EnableGateway && services.Member.Auth.IsEnabled
             && !isConsole && path.StartsWith("/v3/", StringComparison.Ordinal)
             && context.Connection.ClientCertificate is { } certificate && CommonName.Of(certificate).Length > 0)
@@ -55,18 +55,21 @@ internal static class HttpAccessCheck
 
         // A browser presents its client certificate for pages of every origin, so allowing all origins (--cors=*) must not cover
         // a page's request that carries a certificate.
-        bool isOpen = (origins.Count == 0 || origins.Contains("*"))
-            && (origin.Length == 0 || context.Connection.ClientCertificate is null);
+        bool isOpen = origins.Contains("*") && (origin.Length == 0 || context.Connection.ClientCertificate is null);
 
         // The members' own URLs are allowed too, because the console of one member may call the others.
         bool isListed = isOfMember || (!isOpen && origin.Length > 0 && BrowserOrigin.IsListed(origin, origins));
-        if (!isOpen && origin.Length > 0 && !isListed && !isConsole && context.Request.Method != "OPTIONS")
+        if (!isOpen && origin.Length > 0 && !isListed && !isConsole)
         {
             // Refuse the request itself, because withholding the CORS headers is not enough: browsers send a simple POST or open
             // a WebSocket without a CORS preflight.
-            services.Log(LogLevel.Warn, "rejecting a browser's request from another origin", ("origin", origin), ("path", path));
+            string remedy = BrowserOrigin.WithPort(origin) is { } listed
+                ? $"to allow them, add --cors={listed} to the member's settings"
+                : "only --cors='*' allows them, along with all other pages, and never with a client certificate";
+            services.Log(LogLevel.Warn, "rejecting a browser's request from another origin",
+                ("origin", origin), ("path", path), ("remedy", remedy));
             await HttpEndpoints.TextAsync(context, StatusCodes.Status403Forbidden,
-                $"requests of pages from {origin} are not allowed here; --cors lists the origins that are\n");
+                $"requests of pages from {origin} are not allowed here; {remedy}\n");
             return false;
         }
 
@@ -78,6 +81,20 @@ internal static class HttpAccessCheck
         }
 
         return context.Request.Method != "OPTIONS";
+    }
+
+    /// <summary>
+    /// Whether the page was served by this member, under a name that is safe from DNS rebinding. The console's own files need no
+    /// such name. Browsers send an Origin header for its scripts, which must load in order to show why the calls are refused.
+    /// </summary>
+    private static bool IsOwnPage(string origin, HttpRequest request, ServiceContext services)
+    {
+        IEnumerable<string> knownHosts = services.Member.Cluster.Sorted
+            .SelectMany(member => member.ClientUrls.Concat(member.PeerUrls)).Concat(services.Options.CorsOrigins)
+            .Select(BrowserOrigin.HostOf).OfType<string>().Concat(services.Options.HostWhitelist);
+        return BrowserOrigin.IsOwn(origin, request)
+            && (request.Path.StartsWithSegments("/console", StringComparison.Ordinal)
+                || !BrowserOrigin.MayBeRebound(origin, request, knownHosts));
     }
 
     private static Task MisdirectedAsync(HttpContext context, string host) =>

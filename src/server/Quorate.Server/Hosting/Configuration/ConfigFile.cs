@@ -190,7 +190,7 @@ internal sealed class ConfigFile
     private string? ReadValue(FlagDefinition flag, string key, YamlValue value, int line)
     {
         string text = TextOf(flag, key, value, line);
-        if (text.Length == 0 && flag.Kind is FlagKind.Urls or FlagKind.Endpoints)
+        if (text.Length == 0 && (flag.Kind is FlagKind.Urls or FlagKind.Endpoints || Is(flag, s_flags.Security.Cors)))
         {
             return null;
         }
@@ -265,7 +265,7 @@ internal sealed class ConfigFile
     /// </summary>
     private static bool MeansDefault(FlagDefinition flag, string text) => text switch
     {
-        "" => Is(flag, s_flags.Clustering.InitialClusterState, s_flags.Security.Cors, s_flags.Security.HostWhitelist),
+        "" => Is(flag, s_flags.Clustering.InitialClusterState, s_flags.Security.HostWhitelist),
         "0" => Is(flag, s_flags.Security.SelfSignedCertValidity),
         _ => false,
     };

@@ -120,9 +120,9 @@ internal sealed class SecurityFlags(FlagReader flags)
         + "--enable-grpc-gateway.",
         validate: value => value == "read-only" || GoValues.TryBoolean(value, out _) ? null : "must be true, false or read-only");
 
-    public Flag<IReadOnlyList<string>> Cors { get; } = flags.List("cors", "*",
-        "Comma-separated origins (scheme://host:port) whose web pages may send requests to this member (CORS). The members' "
-        + "own client URLs are also allowed. '*' allows all, except in requests with a client certificate.",
+    public Flag<IReadOnlyList<string>> Cors { get; } = flags.List("cors", "",
+        "Comma-separated origins (scheme://host:port) whose web pages may send requests to this member (CORS), besides the "
+        + "cluster's own consoles. '*' allows all, as etcd does by default, except in requests with a client certificate.",
         validate: value => value == "*" ? null : FlagValueParser.GetUrlsError(value));
 
     public Flag<IReadOnlyList<string>> HostWhitelist { get; } = flags.List("host-whitelist", "*",

@@ -3,6 +3,8 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
+using Quorate.Server.Api;
+using Quorate.Server.Api.Endpoints;
 using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Peers;
 
@@ -57,6 +59,15 @@ internal sealed class PeerListener(PeerTransport transport, bool isNewCluster, O
 
     private async Task AnswerAsync(HttpContext context)
     {
+        // The Origin header alone does not reveal every page. After DNS rebinding, a GET has none, and it could open a stream of
+        // Raft messages.
+        if (context.Request.Headers.Origin.Count > 0 || BrowserOrigin.IsBrowser(context.Request))
+        {
+            await HttpEndpoints.TextAsync(context, StatusCodes.Status403Forbidden,
+                "the peer port serves no browsers; the console is at the client port\n");
+            return;
+        }
+
         if (!_answers.Task.IsCompleted && (calls is not null || (isNewCluster && context.Request.Path == "/members")))
         {
             calls?.Record(context.Request.Headers[PeerHeaders.RaftTo]);

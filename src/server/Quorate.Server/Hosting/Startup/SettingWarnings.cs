@@ -93,10 +93,10 @@ internal static class SettingWarnings
                 ("default-cost", auth.BcryptCost.Fallback), ("given-cost", auth.BcryptCost.Value));
         }
 
-        if (security.Cors.Value is [] or ["*"] && !security.ClientCertAuth.Value)
+        if (security.Cors.Value is ["*"] && !security.ClientCertAuth.Value)
         {
-            log.Info("any page in a browser that reaches this member may write to it while authentication is disabled; "
-                + "--cors with a list keeps other origins out");
+            log.Warn("any page in a browser that reaches this member may write to it while authentication is disabled; "
+                + "replace --cors='*' by the origins that need it");
         }
     }
 
