@@ -90,6 +90,7 @@ data-dir: /var/lib/etcd/data
 #   client-key-file: ""
 #   client-cert-auth: true
 #   trusted-ca-file: /etc/etcd/ca.crt
+#   crl-file: ""                # revoked certificates
 #   allowed-cn: []              # names of which a client's certificate must have one
 #   allowed-hostname: []
 #   auto-tls: false             # makes its own certificate
@@ -101,6 +102,7 @@ data-dir: /var/lib/etcd/data
 #   client-key-file: ""
 #   client-cert-auth: true
 #   trusted-ca-file: /etc/etcd/ca.crt
+#   crl-file: ""
 #   allowed-cn: []
 #   allowed-hostname: []
 #   auto-tls: false

@@ -30,6 +30,12 @@ internal sealed record ListenerSettings(IReadOnlyList<EtcdUrl> Urls, IReadOnlyLi
             }
         }
 
+        if (tls.CrlFile.Length > 0 && !tls.DemandsCertificate)
+        {
+            throw new CommandException(ExitCodes.Error,
+                "--client-crl-file would keep nobody out, because its port demands no certificates; add --trusted-ca-file");
+        }
+
         if (tls.IsConfigured)
         {
             try

@@ -54,7 +54,7 @@ public sealed class ConfigFileTests : IDisposable
     {
         File.WriteAllText(_file, """
             name: m1
-            client-cert-auth: true
+            client-cert-auth: false
             client-transport-security:
               ca-file: a
               peer-cert-file: b

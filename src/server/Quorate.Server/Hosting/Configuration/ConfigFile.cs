@@ -16,7 +16,12 @@ internal sealed class ConfigFile
     private readonly ConfiguredValues _result = new();
     private readonly Dictionary<string, int> _lines = [];
     private readonly List<(LegacyEtcdFlag Flag, string Value)> _renamed = [];
-    private int? _secretLine;
+    private readonly List<YamlValue> _documents = [];
+
+    /// <summary>
+    /// The values that have set a flag, and the sections that were searched for other keys. A YAML alias repeats the same object.
+    /// </summary>
+    private readonly HashSet<YamlValue> _visited = new(ReferenceEqualityComparer.Instance);
 
     private ConfigFile(string path) => _path = path;
 
@@ -46,7 +51,7 @@ internal sealed class ConfigFile
             switch (YamlFile.Read(text, WarnOfLaterDocument))
             {
                 case YamlValue.Mapping { Entries.Count: > 0 } top:
-                    _secretLine ??= FindSecretLine(top);
+                    _documents.Insert(0, top);
                     ReadSection(top, "");
                     LegacyEtcdFlag.Apply(_renamed, _result.Values);
                     break;
@@ -67,12 +72,9 @@ internal sealed class ConfigFile
                 : ErrorAt((int)Math.Max(error.Start.Line, error.End.Line), $"invalid YAML: {error.Message}");
         }
 
-        // An unknown key normally causes only a warning. But if the key for the cluster secret is empty, misspelt or in the wrong
-        // section, ignoring it would start the member without TLS and authentication, so that is an error.
-        string secret = s_flags.Security.Secret.File.Name;
-        return _secretLine is { } mention && _result.Values.GetValueOrDefault(secret, "").Length == 0
-            ? throw ErrorAt(mention, $"this secret would be ignored; write \"{secret}: PATH\" at the top of the file")
-            : _result;
+        var effective = new ServerFlags(_result.Values);
+        _documents.ForEach(document => RefuseLostRestrictions(document, "", effective));
+        return _result;
     }
 
     private OptionsException ErrorAt(int line, string text) => new($"{_path} line {line}: {text}");
@@ -80,7 +82,7 @@ internal sealed class ConfigFile
     private void WarnOfLaterDocument(YamlValue document)
     {
         const string Hint = "only the first YAML document is read: remove the --- line above";
-        _secretLine ??= FindSecretLine(document);
+        _documents.Add(document);
         if (document is YamlValue.Mapping mapping)
         {
             foreach ((string key, _, int line) in mapping.Entries)
@@ -126,36 +128,48 @@ internal sealed class ConfigFile
                 {
                     _result.Values[flag.Name] = text;
                 }
+
+                if (value is not YamlValue.Scalar { Text: "" })
+                {
+                    _visited.Add(value);
+                }
             }
         }
     }
 
     /// <summary>
-    /// Returns the line of a key that is meant to set the cluster secret, even if it is misspelt or in a section; null if there
-    /// is none.
+    /// Throws if a key that restricts access has no effect, because of its spelling, section or document, and no other key makes
+    /// up for it.
     /// </summary>
-    private static int? FindSecretLine(YamlValue section, bool isTop = true)
+    private void RefuseLostRestrictions(YamlValue section, string sections, ServerFlags effective)
     {
-        foreach ((string name, YamlValue value, int line) in (section as YamlValue.Mapping)?.Entries ?? [])
+        if (section is not YamlValue.Mapping mapping || !_visited.Add(mapping))
         {
-            if (string.Concat(name.ToLowerInvariant().Where(char.IsLetter)) is "clustersecret" or "clustersecretfile")
-            {
-                return line;
-            }
-
-            if (isTop && FindSecretLine(value, isTop: false) is { } nested)
-            {
-                return nested;
-            }
+            return;
         }
 
-        return null;
+        foreach ((string name, YamlValue value, int line) in mapping.Entries.Where(entry => !_visited.Contains(entry.Value)))
+        {
+            if (AccessRestriction.MeantBy(sections, name).FirstOrDefault(each => each.IsLost(LooseTextOf(value), effective))
+                is { } lost)
+            {
+                throw ErrorAt(line, $"{name} would be ignored, although it restricts access; set {lost.Place} "
+                    + "of the first YAML document, or remove it");
+            }
+
+            RefuseLostRestrictions(value, $"{sections}{name}.", effective);
+        }
     }
 
-    /// <summary>
-    /// Warns of a key that has no effect, with a hint if a similar one exists. The warning matters because a misspelt security
-    /// setting would otherwise leave the server unprotected without any sign.
-    /// </summary>
+    /// <summary>Like <see cref="TextOf"/>, but for a key that is not read, and so may have any value.</summary>
+    private static string LooseTextOf(YamlValue value) => value switch
+    {
+        YamlValue.Scalar { IsNull: false } scalar => BooleanText(scalar) ?? scalar.Text,
+        YamlValue.Sequence list => string.Join(',', list.Items.OfType<YamlValue.Scalar>().Select(item => item.Text)),
+        _ => "",
+    };
+
+    /// <summary>Warns of a key that has no effect, with a hint if a similar one exists.</summary>
     private void WarnOfUnusedKey(string key, int line)
     {
         (string, object?)[] fields = [("path", _path), ("line", line), ("key", key)];

@@ -75,7 +75,7 @@ internal static class EnvironmentVariables
     /// Removes what env files leave around a value: "docker run --env-file" keeps quotes, and files that were saved on Windows
     /// end their lines with a carriage return.
     /// </summary>
-    private static string Unquote(string value)
+    public static string Unquote(string value)
     {
         string text = value.TrimEnd('\r');
         return text.Length > 1 && text[0] is '"' or '\'' && text.IndexOf(text[0], 1) == text.Length - 1 ? text[1..^1] : text;

@@ -122,8 +122,8 @@ internal sealed class MemberFlags(FlagReader flags)
         key: FlagReader.NoKey);
 
     public Flag<string> ConfigFile { get; } = flags.Text("config-file", "",
-        "Path of a YAML configuration file. If set, other flags and their variables are ignored, but --cluster-secret is an "
-        + "error unless the file also has a secret.",
+        "Path of a YAML configuration file. If set, other flags and their variables are ignored, but one that restricts "
+        + "access is an error unless the file has that restriction too.",
         key: FlagReader.NoKey);
 
     public Flag<bool> Version { get; } = flags.Boolean("version", "false",

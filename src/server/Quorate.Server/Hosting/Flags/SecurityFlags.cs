@@ -33,8 +33,9 @@ internal sealed class SecurityFlags(FlagReader flags)
         key: ClientSection + "client-cert-auth");
 
     public Flag<string> ClientCrlFile { get; } = flags.Text("client-crl-file", "",
-        "Path of the certificate revocation list (CRL) for client certificates.",
-        key: FlagReader.NoKey);
+        "Path of the certificate revocation list (CRL) for client certificates. It needs --client-cert-auth or "
+        + "--trusted-ca-file.",
+        key: ClientSection + "crl-file");
 
     /// <summary>The common names that a client's certificate may have. Only a file can set them (spec 06 §3.3).</summary>
     public Flag<IReadOnlyList<string>> ClientCertAllowedCn { get; } = flags.FileOnlyList("client-cert-allowed-cn",
@@ -85,18 +86,19 @@ internal sealed class SecurityFlags(FlagReader flags)
         key: PeerSection + "auto-tls");
 
     public Flag<IReadOnlyList<string>> PeerCertAllowedCn { get; } = flags.List("peer-cert-allowed-cn", "",
-        "Comma-separated common names (CN). If set, a peer's certificate must have one of them. Incoming connections are checked "
-        + "only if they require a certificate.",
+        "Comma-separated common names (CN). If set, a peer's certificate must have one of them. It needs "
+        + "--peer-client-cert-auth or --peer-trusted-ca-file.",
         key: PeerSection + "allowed-cn");
 
     public Flag<IReadOnlyList<string>> PeerCertAllowedHostname { get; } = flags.List("peer-cert-allowed-hostname", "",
-        "Comma-separated host names. If set, a peer's certificate must be valid for one of them. Incoming connections are "
-        + "checked only if they require a certificate. It excludes --peer-cert-allowed-cn.",
+        "Comma-separated host names. If set, a peer's certificate must be valid for one of them. It needs "
+        + "--peer-client-cert-auth or --peer-trusted-ca-file, and excludes --peer-cert-allowed-cn.",
         key: PeerSection + "allowed-hostname");
 
     public Flag<string> PeerCrlFile { get; } = flags.Text("peer-crl-file", "",
-        "Path of the certificate revocation list (CRL) for peer certificates.",
-        key: FlagReader.NoKey);
+        "Path of the certificate revocation list (CRL) for peer certificates. It needs --peer-client-cert-auth or "
+        + "--peer-trusted-ca-file.",
+        key: PeerSection + "crl-file");
 
     public Flag<bool> PeerSkipClientSanVerification { get; } = flags.Boolean("peer-skip-client-san-verification", "false",
         "Do not check that a connecting peer's IP address matches a subject alternative name (SAN) in its certificate.",
@@ -128,4 +130,8 @@ internal sealed class SecurityFlags(FlagReader flags)
     public Flag<IReadOnlyList<string>> HostWhitelist { get; } = flags.List("host-whitelist", "*",
         "Comma-separated host names that are accepted in the Host header of HTTP requests without TLS; '*' allows all. It "
         + "does not apply to gRPC, or to the peer and metrics URLs.");
+
+    public bool DemandsClientCertificate => ClientCertAuth.Value || TrustedCaFile.Value.Length > 0 || Secret.IsUsed;
+
+    public bool DemandsPeerCertificate => PeerClientCertAuth.Value || PeerTrustedCaFile.Value.Length > 0 || Secret.IsUsed;
 }

@@ -141,17 +141,17 @@ internal static class ComponentOptionsFactory
         string retention = kept.Period > TimeSpan.Zero ? GoDuration.Format(kept.Period) : $"{Math.Max(kept.Revisions, 0)}";
         return new(string.Join(' ',
             $"{options.Clustering.AutoCompactionRetention.Name}={retention}",
-            Protection(security.ClientCertAuth, security.TrustedCaFile,
+            Protection(security.ClientCertAuth, security.DemandsClientCertificate,
                 [.. options.ClientListenUrls, .. options.Member.ListenClientHttpUrls.Value]),
-            Protection(security.PeerClientCertAuth, security.PeerTrustedCaFile, options.PeerListenUrls),
+            Protection(security.PeerClientCertAuth, security.DemandsPeerCertificate, options.PeerListenUrls),
             Number(options.Features.MaxLearners), Number(options.Member.MaxRequestBytes), Number(options.Member.MaxTxnOps)));
 
         static string Number<T>(Flag<T> flag) => FormattableString.Invariant($"{flag.Name}={flag.Value}");
 
         // A port counts as protected even if it has an additional listener without TLS, as long as only this host can reach that
         // listener.
-        string Protection(Flag<bool> flag, Flag<string> caFile, IReadOnlyList<EtcdUrl> urls) =>
-            (flag.Value || caFile.Value.Length > 0 || security.Secret.IsUsed) && urls.Any(url => url.IsTls)
+        static string Protection(Flag<bool> flag, bool demandsCertificate, IReadOnlyList<EtcdUrl> urls) =>
+            demandsCertificate && urls.Any(url => url.IsTls)
             && urls.All(url => url.IsTls || url.IsUnix || LoopbackUrls.AreOnLoopback([url.Text]))
                 ? $"{flag.Name}=true"
                 : $"{flag.Name}=false";

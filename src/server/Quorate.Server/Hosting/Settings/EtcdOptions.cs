@@ -161,8 +161,6 @@ public sealed class EtcdOptions
 
         Flag<string> flag = flagsOnly.Member.ConfigFile;
         string path = flag.Value.Length > 0 ? flag.Value : environment.GetValueOrDefault(flag.Definition.Variable, "");
-        Flag<string> secret = flagsOnly.Security.Secret.File;
-        bool wantsSecret = secret.IsSet || environment.ContainsKey(secret.Definition.Variable);
         if (path.Length > 0)
         {
             ConfiguredValues file = ConfigFile.Read(path);
@@ -174,10 +172,11 @@ public sealed class EtcdOptions
                 IsFromFile = true,
                 Places = file.Places,
             };
-            return options.CheckV2Stage(isFlag: false)
-                .CheckSecret(wantsSecret, $"flags and variables are ignored beside --config-file: set {secret.Name} in {path}");
+            options.RefuseLostRestrictions(configured, environment, path);
+            return options.CheckV2Stage(isFlag: false);
         }
 
+        Flag<string> secret = flagsOnly.Security.Secret.File;
         EnvironmentVariables.AddTo(configured, environment);
         return new EtcdOptions(configured.Values) { Notes = configured.Notes }
             .CheckV2Stage(isFlag: flagsOnly.Clustering.V2Deprecation.IsSet)
@@ -242,6 +241,23 @@ public sealed class EtcdOptions
         bool isRoutable = IPAddress.TryParse(url.Host, out IPAddress? address)
             && !IPAddress.IsLoopback(address) && !address.Equals(IPAddress.Any) && !address.Equals(IPAddress.IPv6Any);
         return isRoutable ? address : null;
+    }
+
+    /// <summary>Throws if a flag or a variable restricts access, and these options, which come from a file, do not.</summary>
+    private void RefuseLostRestrictions(ConfiguredValues commandLine, IReadOnlyDictionary<string, string> environment,
+        string path)
+    {
+        foreach (AccessRestriction restriction in AccessRestriction.All)
+        {
+            (string name, string variable) = (restriction.Flag.Name, restriction.Flag.Variable);
+            bool isFlag = commandLine.Values.TryGetValue(name, out string? value);
+            if ((isFlag || environment.TryGetValue(variable, out value))
+                && restriction.IsLost(EnvironmentVariables.Unquote(value!), _flags))
+            {
+                throw new OptionsException($"{(isFlag ? $"--{name}" : variable)} would be ignored beside --config-file, although "
+                    + $"it restricts access; set {restriction.Place} of {path}, or remove it");
+            }
+        }
     }
 
     /// <summary>

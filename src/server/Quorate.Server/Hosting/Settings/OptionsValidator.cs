@@ -33,6 +33,7 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
         }
 
         ValidateTls();
+        ValidateCertificateChecks();
         ValidateSecret();
     }
 
@@ -231,6 +232,25 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
                 "min version (TLS1.3) is greater than max version (TLS1.2)", versions);
             Require(security.CipherSuites.Value.Count == 0,
                 "cipher suites cannot be configured when only TLS1.3 is enabled", security.CipherSuites);
+        }
+    }
+
+    /// <summary>A port that asks for no certificate would admit the very callers that these flags are to keep out.</summary>
+    private void ValidateCertificateChecks()
+    {
+        SecurityFlags tls = options.Security;
+        RequireDemand(tls.DemandsClientCertificate, tls.TrustedCaFile,
+            tls.ClientCrlFile, tls.ClientCertAllowedCn, tls.ClientCertAllowedHostname);
+        RequireDemand(tls.DemandsPeerCertificate, tls.PeerTrustedCaFile,
+            tls.PeerCrlFile, tls.PeerCertAllowedCn, tls.PeerCertAllowedHostname);
+
+        void RequireDemand(bool demandsCertificate, Flag caFile, params Flag[] checks)
+        {
+            foreach (Flag check in checks)
+            {
+                Require(demandsCertificate || check.Text.Length == 0,
+                    $"--{check.Name} would keep nobody out, because its port demands no certificates; add --{caFile.Name}");
+            }
         }
     }
 

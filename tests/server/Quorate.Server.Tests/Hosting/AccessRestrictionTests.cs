@@ -1,0 +1,103 @@
+using Quorate.Server.Hosting;
+using Quorate.Server.Hosting.Network;
+using Quorate.Server.Logging;
+
+namespace Quorate.Server.Tests.Hosting;
+
+/// <summary>A member does not start without a restriction of access that its settings ask for.</summary>
+public sealed class AccessRestrictionTests : IDisposable
+{
+    private const string Clients = "client-transport-security";
+    private const string Peers = "peer-transport-security";
+
+    private readonly string _file = Path.GetTempFileName();
+
+    public void Dispose() => File.Delete(_file);
+
+    [Fact]
+    public void A_file_can_name_the_revocation_lists()
+    {
+        var tls = new TlsSettingsFactory(Start($$"""
+            {{Clients}}: {trusted-ca-file: ca, crl-file: a.crl}
+            {{Peers}}: {trusted-ca-file: ca, crl-file: b.crl}
+            """), EtcdLog.Default);
+
+        Assert.Equal(("a.crl", "b.crl"), (tls.Clients.CrlFile, tls.Peers.CrlFile));
+    }
+
+    [Theory]
+    [InlineData("client-cert-auth: yes", 1, $"{Clients}: client-cert-auth")]
+    [InlineData("peer-client-cert-auth: true", 1, $"{Peers}: client-cert-auth")]
+    [InlineData($"{Clients}:\n  client-cert-auth: true\ntrusted-ca-file: ca", 3, $"{Clients}: trusted-ca-file")]
+    [InlineData($"{Clients}: {{trusted-ca-file: ca}}\nclient-crl-file: a.crl", 2, $"{Clients}: crl-file")]
+    [InlineData($"{Clients}: {{trusted-ca-file: ca}}\npeer-security:\n  trusted-ca-file: ca", 3, $"{Peers}: trusted-ca-file")]
+    [InlineData($"{Peers}:\n  trusted-ca-file: ca\n  allowed_cn: [m1]", 3, $"{Peers}: allowed-cn")]
+    [InlineData($"{Peers}:\n  peer-cert-allowed-hostname: a", 2, $"{Peers}: allowed-hostname")]
+    [InlineData($"{Clients}:\n  tls-min-version: TLS1.3", 2, "tls-min-version")]
+    [InlineData($"name: a\n---\n{Clients}:\n  client-cert-auth: true", 4, $"{Clients}: client-cert-auth")]
+    [InlineData("host_whitelist: a", 1, "host-whitelist")]
+    [InlineData("join: a\ncert-file: a.crt", 2, $"{Clients}: cert-file")]
+    public void A_misplaced_restriction_prevents_the_start(string text, int line, string key)
+    {
+        string error = Assert.Throws<OptionsException>(() => Start(text)).Message;
+
+        Assert.StartsWith($"{_file} line {line}: ", error);
+        Assert.Contains(Advice(key), error);
+    }
+
+    [Theory]
+    [InlineData("name: a", "--client-cert-auth", $"{Clients}: client-cert-auth")]
+    [InlineData($"{Clients}: {{client-cert-auth: false}}", "ETCD_CLIENT_CERT_AUTH=\"true\"", $"{Clients}: client-cert-auth")]
+    [InlineData($"{Clients}: {{trusted-ca-file: ca}}", "--client-crl-file=a.crl", $"{Clients}: crl-file")]
+    [InlineData("cluster-secret: s", "ETCD_PEER_CRL_FILE=a.crl", $"{Peers}: crl-file")]
+    [InlineData("cors: '*'", "--cors=http://a:80", "cors")]
+    [InlineData("name: a", "--cipher-suites=A", "cipher-suites")]
+    [InlineData("name: a", "--console=read-only", "console")]
+    [InlineData("name: a", "--enable-grpc-gateway=false", "enable-grpc-gateway")]
+    public void A_restriction_beside_a_file_that_lacks_it_prevents_the_start(string text, string setting, string key)
+    {
+        string error = Assert.Throws<OptionsException>(() => Start(text, setting)).Message;
+
+        Assert.StartsWith($"{setting.Split('=')[0]} would be ignored beside --config-file", error);
+        Assert.Contains(Advice(key), error);
+    }
+
+    [Theory]
+    [InlineData($"{Clients}: {{client-cert-auth: true}}\nclient-cert-auth: true", "--client-cert-auth")]
+    [InlineData($"{Clients}: {{trusted-ca-file: ca}}\nclient-cert-auth: true", "ETCD_TRUSTED_CA_FILE=other")]
+    [InlineData("cluster-secret: s\ntrusted-ca-file: ca", "--peer-client-cert-auth")]
+    [InlineData("client-cert-auth: no\ntrusted-ca-file:\nallowed-cn: []\ncors: ''", "ETCD_PEER_CLIENT_CERT_AUTH=false")]
+    [InlineData("cert-file: a.crt", "ETCD_TRUSTED_CA_FILE=")]
+    [InlineData("host_whitelist: '*'", "--cors=http://a:80")]
+    [InlineData($"shared: &tls {{trusted-ca-file: ca}}\n{Peers}: *tls", "--tls-min-version=TLS1.2")]
+    [InlineData($"{Clients}: {{client-cert-auth: true, client-cert-auth: false}}", "--console=true")]
+    public void A_setting_may_be_ignored_if_it_restricts_nothing_more(string text, string setting) =>
+        Assert.True(Start(text, setting).IsFromFile);
+
+    [Theory]
+    [InlineData("--client-crl-file=a", "--trusted-ca-file")]
+    [InlineData("--client-cert-allowed-hostname=a", "--trusted-ca-file")]
+    [InlineData("--peer-crl-file=a", "--peer-trusted-ca-file")]
+    [InlineData("--peer-cert-allowed-cn=a", "--peer-trusted-ca-file")]
+    public void A_check_of_certificates_needs_a_port_that_demands_them(string check, string demand)
+    {
+        static void Validate(params string[] flags) =>
+            EtcdOptions.FromCommandLine(flags, new Dictionary<string, string>()).Validate();
+
+        Assert.EndsWith($"demands no certificates; add {demand}", Assert.Throws<OptionsException>(() => Validate(check)).Message);
+        Validate(check, $"{demand}=ca");
+    }
+
+    private static string Advice(string key) =>
+        key.Split(": ") is [var section, var name] ? $"set {name} in the section {section} " : $"set {key} at the top level ";
+
+    /// <param name="settings">Flags, and variables as NAME=VALUE.</param>
+    private EtcdOptions Start(string text, params string[] settings)
+    {
+        File.WriteAllText(_file, text);
+        var options = EtcdOptions.FromCommandLine([$"--config-file={_file}", .. settings.Where(each => each[0] == '-')],
+            settings.Where(each => each[0] != '-').ToDictionary(each => each.Split('=')[0], each => each.Split('=')[1]));
+        options.Validate();
+        return options;
+    }
+}
