@@ -84,7 +84,10 @@ public enum ConcernKind
     /// <summary>Members have cluster secrets that do not trust each other, so new connections between them fail.</summary>
     SecretMismatch,
 
-    /// <summary>A cluster with a secret still accepts plain HTTP, or has authentication disabled.</summary>
+    /// <summary>
+    /// A cluster with a secret still accepts plain HTTP, or has authentication disabled. Or a member uses TLS for clients, but
+    /// --join has chosen a peer URL without it.
+    /// </summary>
     Unprotected,
 
     /// <summary>Syncs of a member's write-ahead log take more than 100 ms for over a tenth of the time.</summary>

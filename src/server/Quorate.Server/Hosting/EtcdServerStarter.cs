@@ -133,6 +133,11 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 
         _empty ??= given.Join.IsUsed ? EmptyDirectoryWatcher.Find(given.DataDirectory, given.WalDirectory) : null;
         EtcdOptions unbound = await ChooseAddressesAsync(given, cancellation).ConfigureAwait(false);
+        if (_empty is not null)
+        {
+            new PlainPeerPortGuard(flags, unbound.PeerListenUrls).CheckNewMember();
+        }
+
         DataDirectorySetup.Inspect(unbound.DataDirectory, log);
 
         var tls = new TlsSettingsFactory(unbound, log);
@@ -217,6 +222,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
             var lines = new MemberLogger(settings.Log);
             lines.TryStore("failed to record whether this member has a cluster secret", guard.Record);
             lines.TryStore("failed to store the address of this member", () => _chosen?.Write(settings.Record));
+            member.Findings.Report("peer port", new PlainPeerPortGuard(flags, options.PeerListenUrls).FindConcerns(member.Id));
             await server.ServeAsync(listeners, peers, tls, operations, transport, cancellation).ConfigureAwait(false);
             if (joiner is not null && _isEmbedded)
             {

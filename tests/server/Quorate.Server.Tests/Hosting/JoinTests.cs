@@ -240,6 +240,24 @@ public sealed class JoinTests : IDisposable
             + $"{options.Member.ListenClientUrls.Text} {options.Clustering.AdvertiseClientUrls.Text}");
     }
 
+    [Theory]
+    [InlineData(true, "http://192.0.2.1:2380", "--join=a", "--cert-file=c")]
+    [InlineData(true, "http://192.0.2.1:2380", "--join=https://a")]
+    [InlineData(false, "http://192.0.2.1:2380", "--join=a")]
+    [InlineData(false, "http://127.0.0.1:2380", "--join=a", "--auto-tls")]
+    [InlineData(false, "https://192.0.2.1:2380", "--join=a", "--auto-tls", "--peer-auto-tls")]
+    [InlineData(false, "http://192.0.2.1:2380", "--join=a", "--auto-tls", "--listen-peer-urls=http://192.0.2.1:2380")]
+    [InlineData(false, "http://0.0.0.0:2380", "--join=a", "--auto-tls", "--initial-advertise-peer-urls=http://m:2380")]
+    [InlineData(false, "http://192.0.2.1:2380", "--join=https://a", "--cluster-secret=s", "--cluster-secret-allow-http")]
+    public void Join_does_not_choose_a_plain_peer_port_on_the_network_if_clients_use_TLS(
+        bool isRefused, string listener, params string[] flags)
+    {
+        var guard = new PlainPeerPortGuard(Parse(flags), [EtcdUrl.Parse(listener)]);
+
+        Assert.Equal(isRefused ? typeof(OptionsException) : null, Record.Exception(guard.CheckNewMember)?.GetType());
+        Assert.Equal(isRefused ? [ConcernKind.Unprotected] : [], guard.FindConcerns(1).Select(concern => concern.Kind));
+    }
+
     [Fact]
     public async Task A_joining_member_reuses_the_IP_address_that_it_advertised_before_if_its_join_urls_do_not_resolve()
     {

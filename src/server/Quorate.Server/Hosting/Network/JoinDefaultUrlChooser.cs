@@ -30,14 +30,17 @@ internal sealed class JoinDefaultUrlChooser(EtcdOptions options, EtcdLog log)
     /// <summary>Returns the addresses of a host; none if it is unknown.</summary>
     public Func<string, CancellationToken, Task<IPAddress[]>> Resolve { get; init; } = FindAddressesAsync;
 
+    /// <summary>
+    /// Whether a client URL that is chosen uses TLS. It must if the --join URLs do, or it would expose the data in plain text.
+    /// </summary>
+    public static bool ClientsUseTls(EtcdOptions options) =>
+        options.Security.CertFile.Value.Length > 0 || options.Security.AutoTls.Value || options.UrlsToJoin.Any(url => url.IsTls);
+
     /// <summary>Returns the options with URLs to listen on and to announce, for peers and for clients.</summary>
     public async Task<(EtcdOptions Options, AdvertisedHosts Chosen)> ApplyAsync(CancellationToken cancellation)
     {
         SecurityFlags security = options.Security;
-
-        // If the --join URLs use TLS, this member's client port must too, or it would expose the cluster's data in plain text.
-        bool clientsUseTls = security.CertFile.Value.Length > 0 || security.AutoTls.Value
-            || options.UrlsToJoin.Any(url => url.IsTls);
+        bool clientsUseTls = ClientsUseTls(options);
         bool peersUseTls = security.PeerCertFile.Value.Length > 0 || security.PeerAutoTls.Value;
         List<(Flag, string)> changes = [];
         IPAddress? address = null;
