@@ -206,7 +206,8 @@ internal static class CtlProgram
 
             if (!byVariable.TryGetValue(variable, out FlagSet.Flag? flag))
             {
-                Warn("warn", "unrecognized environment variable", $"{variable}={value}");
+                // The value is left out, because the name may be a misspelling of ETCDCTL_PASSWORD.
+                Warn("warn", "unrecognized environment variable", variable);
             }
             else if (flags.IsSet(flag) && !ConnectionFlags.OnlyInQuorate.Contains(flag))
             {

@@ -208,11 +208,11 @@ public sealed class OutputTests : IAsyncLifetime
         Assert.Contains("\"level\":\"fatal\"", error, StringComparison.Ordinal);
         (code, output, error) = await RunAsync("get foo", environment: ("ETCDCTL_FOO", "1"));
         Assert.Equal((0, "foo\nbar\n"), (code, output));
-        Assert.Contains("\"msg\":\"unrecognized environment variable\",\"environment-variable\":\"ETCDCTL_FOO=1\"", error,
+        Assert.Contains("\"msg\":\"unrecognized environment variable\",\"environment-variable\":\"ETCDCTL_FOO\"", error,
             StringComparison.Ordinal);
         Assert.Equal((0, "foo\nbar\n", ""), await RunAsync("get foo", environment: ("ETCDCTL_API", "3")));
         (_, _, error) = await RunAsync("get foo", environment: ("ETCDCTL_API", "2"));
-        Assert.Contains("\"environment-variable\":\"ETCDCTL_API=2\"", error, StringComparison.Ordinal);
+        Assert.Contains("\"environment-variable\":\"ETCDCTL_API\"", error, StringComparison.Ordinal);
     }
 
     [Theory]

@@ -66,7 +66,7 @@ public sealed class EnvironmentVariableTests
         Assert.Equal("zz", options.Name);
         Assert.Equal(
             [
-                "warn unrecognized environment variable (environment-variable, ETCD_FOO=1)",
+                "warn unrecognized environment variable (environment-variable, ETCD_FOO)",
                 "info recognized and used environment variable (variable-name, ETCD_NAME) (variable-value, zz)",
                 "warn cannot set special environment variable (key, ETCD_VERSION) (value, x)",
             ],

@@ -39,8 +39,8 @@ internal static class EnvironmentVariables
             }
             else if (!byVariable.TryGetValue(variable, out FlagDefinition? flag))
             {
-                configured.Warn("unrecognized environment variable",
-                    ("environment-variable", $"{variable}={Secrets.Hide(variable, value)}"));
+                // The value is left out, because the name may be a misspelling of one that takes a password.
+                configured.Warn("unrecognized environment variable", ("environment-variable", variable));
             }
             else if (configured.Values.ContainsKey(flag.Name))
             {
