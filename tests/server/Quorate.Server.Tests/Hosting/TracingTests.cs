@@ -1,9 +1,11 @@
 using System.Net;
+using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Microsoft.Extensions.Logging;
 using Quorate.Client;
 using Quorate.Server.Tests.Security;
@@ -100,7 +102,49 @@ public sealed class TracingTests : IDisposable
         Assert.Contains(expected, await ExportAsync("127.0.0.1:"));
     }
 
+    [Fact]
+    public async Task The_headers_for_traces_take_the_place_of_the_general_ones()
+    {
+        Set("OTEL_EXPORTER_OTLP_HEADERS", "tenant=general");
+        Set("OTEL_EXPORTER_OTLP_TRACES_HEADERS", "tenant=traces");
+
+        Assert.Contains("[tenant=traces]", await ExportAsync("127.0.0.1:"));
+    }
+
     [Theory]
+    [LinuxOnly]
+    [InlineData("OTEL_EXPORTER_OTLP_")]
+    [InlineData("OTEL_EXPORTER_OTLP_TRACES_")]
+    public async Task The_collector_is_called_with_the_certificates_of_the_environment(string prefix)
+    {
+        using TestAuthority authority = new(_directory), other = new(_directory, "other");
+        using X509Certificate2 collector = authority.Sign("collector", IPAddress.Loopback), member = authority.Sign("member");
+        Set("OTEL_EXPORTER_OTLP_CERTIFICATE", other.CaFile);
+        Set($"{prefix}CERTIFICATE", authority.CaFile);
+        Set($"{prefix}CLIENT_CERTIFICATE", Path.Combine(_directory, "member.crt"));
+        Set($"{prefix}CLIENT_KEY", Path.Combine(_directory, "member.key"));
+
+        Assert.Contains("etcdserverpb.KV/Put", await ExportAsync("127.0.0.1:", new()
+        {
+            ServerCertificate = collector,
+            ClientCertificateMode = ClientCertificateMode.RequireCertificate,
+            ClientCertificateValidation = (sent, _, _) => sent.Equals(member),
+        }));
+    }
+
+    [Theory]
+    [InlineData("authority.crt")]
+    [InlineData("missing.crt")]
+    public async Task Nothing_is_sent_in_the_clear_if_a_CA_is_given(string file)
+    {
+        using var authority = new TestAuthority(_directory);
+        Set("OTEL_EXPORTER_OTLP_CERTIFICATE", Path.Combine(_directory, file));
+
+        Assert.Equal("", await ExportAsync("127.0.0.1:"));
+    }
+
+    [Theory]
+    [InlineData("OTEL_EXPORTER_OTLP_CLIENT_CERTIFICATE", "-----BEGIN hidden")]
     [InlineData("OTEL_EXPORTER_OTLP_HEADERS", "Bearer hidden")]
     [InlineData("OTEL_DOTNET_EXPERIMENTAL_OTLP_RETRY", "hidden")]
     public async Task An_invalid_variable_is_logged_without_its_value_and_does_not_end_the_member(string name, string value)
@@ -171,12 +215,18 @@ public sealed class TracingTests : IDisposable
         }
     }
 
-    private static WebApplication Collector(MemoryStream received)
+    private static WebApplication Collector(MemoryStream received, HttpsConnectionAdapterOptions? tls = null)
     {
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
-        builder.WebHost.ConfigureKestrel(kestrel =>
-            kestrel.Listen(IPAddress.Loopback, 0, endpoint => endpoint.Protocols = HttpProtocols.Http2));
+        builder.WebHost.ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0, endpoint =>
+        {
+            endpoint.Protocols = HttpProtocols.Http2;
+            if (tls is not null)
+            {
+                endpoint.UseHttps(tls);
+            }
+        }));
         WebApplication application = builder.Build();
         application.Run(async context =>
         {
@@ -197,11 +247,11 @@ public sealed class TracingTests : IDisposable
     }
 
     /// <summary>Returns what a collector receives from a member that serves one put.</summary>
-    private async Task<string> ExportAsync(string beforePort)
+    private async Task<string> ExportAsync(string beforePort, HttpsConnectionAdapterOptions? tls = null)
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         var received = new MemoryStream();
-        await using WebApplication collector = Collector(received);
+        await using WebApplication collector = Collector(received, tls);
         await collector.StartAsync(cancellation);
         await using (await StartAsync("--enable-distributed-tracing", "--distributed-tracing-sampling-rate=1000000",
             $"--distributed-tracing-address={beforePort}{new Uri(collector.Urls.Single()).Port}"))
