@@ -47,12 +47,24 @@ public sealed class LockCommandTests
 
     [Fact]
     [NotOnWindows]
-    public async Task A_command_succeeds_if_its_key_outlasts_an_outage_that_is_longer_than_the_TTL()
+    public async Task A_command_is_ended_if_no_member_renews_its_lease()
+    {
+        await using FakeServer server = await FakeServer.StartAsync(new Keys(), new Outage(() => { }));
+
+        (int code, _, _) = await InProcessEtcdctl.RunAsync([$"--endpoints={server.Endpoint}", "lock", "door", "sleep", "60"]);
+
+        Assert.NotEqual(0, code);
+    }
+
+    [Fact]
+    [NotOnWindows]
+    public async Task Without_kill_on_loss_a_command_succeeds_if_its_key_outlasts_an_outage_that_is_longer_than_the_TTL()
     {
         string running = Path.GetTempFileName();
         await using FakeServer server = await FakeServer.StartAsync(new Keys(), new Outage(() => File.Delete(running)));
 
-        (int code, _, _) = await InProcessEtcdctl.RunAsync([$"--endpoints={server.Endpoint}", "lock", "door", "--", "sh", "-c",
+        (int code, _, _) = await InProcessEtcdctl.RunAsync([$"--endpoints={server.Endpoint}", "lock", "--kill-on-loss=false",
+            "door", "--", "sh", "-c",
             """for _ in $(seq 600); do [ -e "$0" ] || exit 0; sleep 0.1; done; exit 9""", running]);
 
         Assert.Equal(0, code);

@@ -26,8 +26,8 @@ public sealed class LostLockTests : IDisposable
     [InlineData(true, 7, 7)]
     public async Task A_lost_lock_is_reported_and_is_a_failure(bool revokes, int commandCode, int expected)
     {
-        (int code, _, string error) =
-            await LoseAsync(revokes, ["--", "sh", "-c", $"{Step}; exit {commandCode}", Marker], () => File.Delete(Marker));
+        (int code, _, string error) = await LoseAsync(revokes,
+            ["--kill-on-loss=false", "--", "sh", "-c", $"{Step}; exit {commandCode}", Marker], () => File.Delete(Marker));
 
         Assert.Equal(expected, code);
         Assert.Contains(Lost, error);
@@ -36,13 +36,14 @@ public sealed class LostLockTests : IDisposable
     [Theory]
     [InlineData("")]
     [InlineData("trap '' TERM;")]
-    public async Task Kill_on_loss_ends_a_script_and_the_step_that_it_runs(string trap)
+    public async Task By_default_a_loss_ends_a_script_and_the_step_that_it_runs(string trap)
     {
         (int code, _, string error) =
-            await LoseAsync(revokes: true, ["--kill-on-loss", "--", "sh", "-c", """sh -c "$1" "$0"; :""", Marker, trap + Step]);
+            await LoseAsync(revokes: true, ["--", "sh", "-c", """sh -c "$1" "$0"; :""", Marker, trap + Step]);
 
         Assert.Equal(255, code);
         Assert.Contains(Lost, error);
+        Assert.Matches("--ttl.*--kill-on-loss=false", error);
         Assert.Contains("Error: signal: terminated", error);
         string step = (await File.ReadAllTextAsync(Marker)).Trim();
         await Eventually.HoldsAsync(() => !Directory.Exists($"/proc/{step}/cwd"));

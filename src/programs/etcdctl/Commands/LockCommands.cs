@@ -14,12 +14,19 @@ internal static class LockCommands
 
     private static readonly Flag<long> s_ttl = Flag.Seconds("ttl", 10, "TTL of the lease that holds the lock, in seconds");
     private static readonly Flag<bool> s_killOnLoss = Flag.Boolean("kill-on-loss",
-        "End the command if the lock is lost or about to expire: SIGTERM, then SIGKILL after a tenth of the TTL (at most 10s)");
+        "End the command if the lock is lost or about to expire: SIGTERM, then SIGKILL after a tenth of the TTL (at most 10s). "
+        + "An outage shorter than half the TTL ends no command", initial: true);
     private static readonly Flag<bool> s_listen = Flag.Boolean("listen",
         "Do not campaign; print each new leader of the election", 'l');
 
     private static readonly TimeSpan s_longestGrace = TimeSpan.FromSeconds(10);
     private static readonly RenewalOptions s_forWholeTtl = new() { TrustedPart = 1 };
+
+    /// <summary>
+    /// An outage may begin just before a renewal is due. After an outage of half the TTL, these options still leave a quarter of
+    /// the TTL to reach a member again.
+    /// </summary>
+    private static readonly RenewalOptions s_untilExpiryNears = new() { TrustedPart = 0.8, RenewalsPerTtl = 20 };
 
     public static readonly IReadOnlyList<CtlCommand> All =
     [
@@ -94,13 +101,13 @@ internal static class LockCommands
 
     /// <summary>
     /// Chooses when the lock counts as lost if its lease cannot be renewed. With --kill-on-loss, that must happen before the
-    /// lease can expire. If a child command runs without that flag, it would keep running anyway, so the renewals never give up:
-    /// the lease survives an outage of the whole cluster. In the remaining case, the lock counts as lost after a whole TTL.
+    /// lease can expire. If that flag is off, a child command would keep running anyway, so the renewals never give up: the lease
+    /// survives an outage of the whole cluster. With no command to end, the lock is by default kept for a whole TTL.
     /// </summary>
     private static RenewalOptions RenewalOf(CtlContext context) => context switch
     {
-        _ when context.Flags.Get(s_killOnLoss) => RenewalOptions.Default,
-        { Arguments.Count: > 1 } => new() { TrustedPart = null },
+        { Arguments.Count: > 1 } => context.Flags.Get(s_killOnLoss) ? s_untilExpiryNears : new() { TrustedPart = null },
+        _ when context.Flags.IsSet(s_killOnLoss) && context.Flags.Get(s_killOnLoss) => s_untilExpiryNears,
         _ => s_forWholeTtl,
     };
 
@@ -171,9 +178,14 @@ internal static class LockCommands
         }
 
         bool kills = context.Flags.Get(s_killOnLoss);
+        string advice = (command.IsCompleted, kills) switch
+        {
+            (true, _) => "",
+            (_, true) => $"; ending it (a larger --{s_ttl.Name} outlasts longer outages, "
+                + $"and --{s_killOnLoss.Name}=false lets a command continue without the lock)",
+            _ => $"; it continues without the lock, because of --{s_killOnLoss.Name}=false",
+        };
         Task stopping = kills ? stop.CancelAsync() : Task.CompletedTask;
-        string advice = command.IsCompleted || kills ? ""
-            : $"; it continues without the lock (--{s_killOnLoss.Name} would end it)";
         await Console.Error.WriteLineAsync(LostText + advice).ConfigureAwait(false);
         await stopping.ConfigureAwait(false);
         return await command.ConfigureAwait(false) is not ExitCodes.Success and int code ? code : ExitCodes.Error;
