@@ -102,7 +102,7 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
         [
             (_keptLeases, "written with the lease of that revision, and deleted when it ends"),
             (Planned(UndoAction.SkipLeaseEnded), "skipped, because the lease has ended; see --ended-leases"),
-            (Planned(UndoAction.SkipLeased), "skipped, because of a lease in the file or in the cluster; see --leased-keys"),
+            (Planned(UndoAction.SkipLeased), "skipped, because of a lease, as a lock or a registration has; see --leased-keys"),
             (_replacedLeases, newLeaseTtl is { } ttl
                 ? $"written with one new lease of {GoText.Duration(ttl)}, because the old one {kind.WhyNoLease}"
                 : $"made permanent, because the lease {kind.WhyNoLease}"),
@@ -221,7 +221,8 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
             UndoAction.Delete => $"delete  {key}  {ValueText.Of(step.Now!.Value)}{Leases(step)}",
             UndoAction.SkipChanged => $"skip    {key}  it was changed later",
             UndoAction.SkipLeaseEnded => $"skip    {key}  its {LeaseName(step.Then!.Lease)} has ended",
-            UndoAction.SkipLeased => $"skip    {key}  it has a lease in the {(step.HasLeaseEnded ? "file" : "cluster")}",
+            UndoAction.SkipLeased =>
+                $"skip    {key}  it has a lease in the {(step.Now is { Lease: not 0 } ? "cluster" : "file")}",
             UndoAction.SkipDenied =>
                 $"skip    {key}  this user may not write it, or another key of its {LeaseName(step.Then!.Lease)}",
             _ => $"skip    {key}  it is too large for a transaction of this cluster (--max-request-bytes)",

@@ -21,14 +21,19 @@ internal sealed class UndoCommand(PrefixCommandContext context)
     private static readonly Flag<LeasePolicy> s_endedLeases = LeasePolicy.Declare("ended-leases",
         "What to do with keys whose lease has since expired or been revoked: skip (do not restore them), permanent "
         + "(restore them without a lease), or a TTL such as 10m (restore them with a new lease)");
+    private static readonly Flag<bool> s_overwritesLeased = Flag.Text("leased-keys", "skip",
+        "What to do with keys that have a lease now, such as locks that are held: skip (neither change nor delete them), or "
+        + "overwrite (revert them like other keys)")
+        .Suggest("skip", "overwrite").Where(text => text is "skip" or "overwrite", "must be skip or overwrite")
+        .Select(text => text == "overwrite");
 
     private readonly ByteString _prefix = context.ReadPrefix();
     private readonly RevisionOrTime _moment = RevisionOrTime.Read(context.Flags, s_revision, s_time);
     private readonly long _until = context.Flags.Get(s_until) ?? 0;
     private readonly LeasePolicy _leases = context.Flags.Get(s_endedLeases);
 
-    public static FlagSet Flags(FlagSet flags) => flags
-        .Add(s_revision, s_time, s_until, s_allKeys, s_endedLeases, PlanRunner.DryRun, PlanRunner.Yes, CommonFlags.SimpleOrJson);
+    public static FlagSet Flags(FlagSet flags) => flags.Add(s_revision, s_time, s_until, s_allKeys, s_endedLeases,
+        s_overwritesLeased, PlanRunner.DryRun, PlanRunner.Yes, CommonFlags.SimpleOrJson);
 
     public static Task<int> RunAsync(PrefixCommandContext context) => new UndoCommand(context).UndoAsync(CancellationToken.None);
 
@@ -72,7 +77,11 @@ internal sealed class UndoCommand(PrefixCommandContext context)
             long until = _until > 0 ? _until : choice.Head.Revision;
             output.Say($"Plan to put {(_prefix.IsEmpty ? "all keys" : $"the prefix {GoText.Quote(_prefix.Span)}")} back to "
                 + $"revision {target.Revision}, by undoing the changes up to revision {until}:");
-            var planner = new UndoPlanner(live, target with { WritesWithoutTheirLease = _leases.Writes });
+            var planner = new UndoPlanner(live, target with
+            {
+                WritesWithoutTheirLease = _leases.Writes,
+                OverwritesLeasedKeys = context.Flags.Get(s_overwritesLeased),
+            });
             await runner.PlanAsync(planner.PlanAsync(choice.Head.Revision, cancellation)).ConfigureAwait(false);
             output.EndPlan(("revision", target.Revision), ("untilRevision", until));
             return new SuggestedCommands(context).Repeat("undo", [s_revision, s_time, s_until],

@@ -85,6 +85,7 @@ internal sealed class ImportPlanner
             AtEnd = earlier is { } revision ? live.ReadAsync(revision, mayAdvance: false, cancellation) : null,
             IsOfOtherCluster = true,
             WritesWithoutTheirLease = true,
+            OverwritesLeasedKeys = _options.WritesLeasedKeys,
         };
         return new UndoPlanner(live, target).PlanAsync(head, cancellation)
             .Where(step => step.Then is not null || _options.Deletes)

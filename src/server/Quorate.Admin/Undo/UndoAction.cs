@@ -19,6 +19,6 @@ internal enum UndoAction
     /// <summary>Skipped: the user may not write the key, or another key of its lease.</summary>
     SkipDenied,
 
-    /// <summary>Skipped by an import: the key has a lease in the file or in the cluster.</summary>
+    /// <summary>Skipped: the key has a lease in the cluster, or in the file of an import.</summary>
     SkipLeased,
 }

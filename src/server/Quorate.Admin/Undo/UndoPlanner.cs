@@ -74,6 +74,7 @@ internal sealed class UndoPlanner(LivePrefixClient live, UndoTargetState target)
         return new UndoStep((now, then) switch
         {
             _ when isChangedLater => UndoAction.SkipChanged,
+            ({ Lease: not 0 }, _) when !target.OverwritesLeasedKeys => UndoAction.SkipLeased,
             _ when hasEnded && !target.WritesWithoutTheirLease => UndoAction.SkipLeaseEnded,
             (null, _) => UndoAction.Create,
             (_, null) => UndoAction.Delete,

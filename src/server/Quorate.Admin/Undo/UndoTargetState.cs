@@ -24,6 +24,12 @@ internal sealed record UndoTargetState(long Revision, IAsyncEnumerable<KeyValue>
     /// </summary>
     public bool WritesWithoutTheirLease { get; init; }
 
+    /// <summary>
+    /// Whether a key that has a lease now is overwritten or deleted, instead of being skipped. Such a key usually belongs to a
+    /// running program. If it is a lock, deleting it lets a second holder in.
+    /// </summary>
+    public bool OverwritesLeasedKeys { get; init; }
+
     /// <summary>A state in the cluster's own history.</summary>
     /// <param name="until">The last revision to undo; 0 for all.</param>
     public static UndoTargetState InHistory(LivePrefixClient live, long revision, long until, CancellationToken cancellation) =>

@@ -199,7 +199,7 @@ export const importFile = () =>
     await button(page, 'Undo').click();
     await button(page.getByRole('dialog'), 'Undo').click();
     await page.getByText('Done.', { exact: true }).waitFor();
-    assert.deepEqual(await stored('/w/in/'), { extra: 'e', markup: 'old', raced: 'theirs', same: '1' });
+    assert.deepEqual(await stored('/w/in/'), { extra: 'e', leased, markup: 'old', raced: 'theirs', same: '1' });
 
     await call('/v3/kv/deleterange', keysOf('/w/out/'));
     await visit(page, 'import');

@@ -34,6 +34,16 @@ public sealed class ConsoleUndoTests
     }
 
     [Fact]
+    public async Task A_plan_skips_a_lock_that_is_held()
+    {
+        await using UndoCluster cluster = await UndoCluster.StartAsync();
+        await cluster.Client.GrantLeaseAsync(TimeSpan.FromHours(1), 1);
+        await cluster.Client.PutAsync("lock/1", "", lease: 1);
+        Assert.Contains("\"action\":\"skip\",\"reason\":\"it has a lease\"",
+            await CallAsync(cluster, "undo/plan", Body("""{"revision":1,"until":0}""")), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task A_request_with_an_invalid_step_writes_nothing()
     {
         const string Valid = """{"key":"YQ==","action":"create","now":null,"then":{"value":"MQ==","lease":"0","modified":"2"}}""";

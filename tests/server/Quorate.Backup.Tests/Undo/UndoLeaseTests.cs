@@ -54,6 +54,24 @@ public sealed class UndoLeaseTests
     }
 
     [Fact]
+    public async Task Undo_neither_deletes_nor_overwrites_a_key_that_has_a_lease_now()
+    {
+        await using UndoCluster etcd = await UndoCluster.StartAsync();
+        await etcd.Client.GrantLeaseAsync(s_hour, 1);
+        await etcd.PutAsync("/p/a=old", "/p/b=mistake");
+        await etcd.Client.PutAsync("/p/a", "new", lease: 1);
+        await etcd.Client.PutAsync("/p/lock", "", lease: 1);
+        Assert.Contains("""
+            skip    "/p/a"  it has a lease in the cluster
+            delete  "/p/b"  "mistake"
+            skip    "/p/lock"  it has a lease in the cluster
+            Keys: 0 to create, 0 to update, 1 to delete, 2 to skip.
+            Leases: 2 keys will be skipped, because of a lease, as a lock or a registration has; see --leased-keys.
+            """, await etcd.OutputAsync("undo", "/p/", "--revision=2", "--yes", "--ended-leases=permanent"));
+        Assert.Equal("/p/a=new@1 /p/lock=@1", await etcd.StateAsync());
+    }
+
+    [Fact]
     public async Task Undo_reports_the_leased_keys_that_it_will_delete_or_detach_from_their_lease()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
@@ -67,7 +85,7 @@ public sealed class UndoLeaseTests
             Keys: 0 to create, 1 to update, 1 to delete, 0 to skip.
             Leases: 1 key will be made permanent, as at that revision.
             Leases: 1 key will be deleted in spite of a lease,
-            """, await etcd.OutputAsync("undo", "/p/", "--revision=2", "--yes"));
+            """, await etcd.OutputAsync("undo", "/p/", "--revision=2", "--yes", "--leased-keys=overwrite"));
         Assert.Equal("/p/a=1", await etcd.StateAsync());
     }
 
