@@ -72,7 +72,7 @@ public sealed class ConsoleServerTests
 
     private async Task ServeAsync(bool isReadOnly, Func<HttpClient, Task> use)
     {
-        await using FakeServer member = await FakeServer.StartAsync(new FakeEtcd.Keys(_etcd), new FakeEtcd.Users());
+        await using FakeServer member = await FakeServer.StartAsync(new FakeEtcd.Keys(_etcd), new FakeEtcd.Users(_etcd));
         await using var client = new EtcdClient(Patient.Options with
         {
             Endpoints = [member.Endpoint],

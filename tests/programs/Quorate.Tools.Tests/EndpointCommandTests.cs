@@ -20,7 +20,7 @@ public sealed class EndpointCommandTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _voter = await FakeServer.StartAsync(_members, new FakeEtcd.Users(), new Statuses(isLearner: false));
+        _voter = await FakeServer.StartAsync(_members, new FakeEtcd.Users(new()), new Statuses(isLearner: false));
         _learner = await FakeServer.StartAsync(new LearnerLogins(), new Statuses(isLearner: true));
         _members.Urls.AddRange([_learner.Endpoint, _voter.Endpoint]);
     }

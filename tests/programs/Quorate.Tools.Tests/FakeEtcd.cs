@@ -20,6 +20,8 @@ public sealed class FakeEtcd
 
     public List<string> Tokens { get; } = [];
 
+    public List<string> Passwords { get; } = [];
+
     public sealed class Keys(FakeEtcd etcd) : KV.KVBase
     {
         public override Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
@@ -76,8 +78,21 @@ public sealed class FakeEtcd
         };
     }
 
-    public sealed class Users : Protocol.Auth.AuthBase
+    public sealed class Users(FakeEtcd etcd) : Protocol.Auth.AuthBase
     {
+        public override Task<AuthUserAddResponse> UserAdd(AuthUserAddRequest request, ServerCallContext context)
+        {
+            etcd.Passwords.Add(request.Password);
+            return Task.FromResult(new AuthUserAddResponse { Header = s_header });
+        }
+
+        public override Task<AuthUserChangePasswordResponse> UserChangePassword(AuthUserChangePasswordRequest request,
+            ServerCallContext context)
+        {
+            etcd.Passwords.Add(request.Password);
+            return Task.FromResult(new AuthUserChangePasswordResponse { Header = s_header });
+        }
+
         public override Task<AuthenticateResponse> Authenticate(AuthenticateRequest request, ServerCallContext context) =>
             request is { Name: "root", Password: "secret" }
                 ? Task.FromResult(new AuthenticateResponse { Header = s_header, Token = "token of root" })

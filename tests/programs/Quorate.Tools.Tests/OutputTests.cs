@@ -11,7 +11,7 @@ public sealed class OutputTests : IAsyncLifetime
     private FakeServer _server = null!;
 
     public async ValueTask InitializeAsync() => _server = await FakeServer.StartAsync(
-        new FakeEtcd.Keys(_etcd), new FakeEtcd.Leases(), new FakeEtcd.Members(), new FakeEtcd.Users(), new FakeLimits());
+        new FakeEtcd.Keys(_etcd), new FakeEtcd.Leases(), new FakeEtcd.Members(), new FakeEtcd.Users(_etcd), new FakeLimits());
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();
 

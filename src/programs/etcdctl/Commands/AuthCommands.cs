@@ -13,7 +13,7 @@ internal static class AuthCommands
 {
     private static readonly Flag<bool> s_detail = Flag.Boolean("detail", "Also print the permissions of each role");
     private static readonly Flag<bool> s_interactive = Flag.Boolean("interactive",
-        "Ask for the password twice; with --interactive=false, use the first word of one line of standard input", initial: true);
+        "Ask for the password twice; with --interactive=false, read it from one line of standard input", initial: true);
     private static readonly Flag<string> s_newUserPassword = Flag.Text("new-user-password", "",
         "Password of the new user; ignored with --no-password");
     private static readonly Flag<bool> s_noPassword = Flag.Boolean("no-password",
@@ -438,7 +438,8 @@ internal static class AuthCommands
     {
         if (!context.Flags.Get(s_interactive))
         {
-            return Input.ReadLine(out _).Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries).FirstOrDefault("");
+            // As in etcd, white space around the password does not count. The "echo" of Windows adds a space before a pipe.
+            return Input.ReadLine(out _).Trim();
         }
 
         string password = Passwords.Ask($"Password of {name}: ");

@@ -11,81 +11,21 @@ namespace Quorate.Etcdctl.Commands;
 internal static class TxnCommand
 {
     private static readonly Flag<bool> s_interactive = Flag.Boolean("interactive",
-        "Prompt for each part of the transaction: the comparisons, the success requests and the failure requests", 'i');
+        "Prompt for each part of the transaction: the comparisons, the success requests and the failure requests. As on a "
+        + "terminal, the transaction is sent at the third empty line, and not at the end of the input", 'i');
 
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("txn", "[options]",
             "Reads a transaction from standard input and runs it. The input has three sections, each ended by an empty line: "
-            + "comparisons, requests to run if all comparisons hold, and requests to run otherwise. The ID in a comparison "
+            + "comparisons, requests to run if all comparisons hold, and requests to run otherwise. Each line has one comparison "
+            + "or request, and may end with a # comment. Any other surplus text is refused. The ID in a comparison "
             + "lease(\"key\") = \"ID\" is decimal, or hexadecimal if it has letters or begins with 0x. An ID of 16 digits that "
             + "could be either is refused",
             "printf 'mod(\"foo\") > \"0\"\\n\\nput foo \"over\"\\n\\nput foo \"created\"\\n\\n' | etcdctl txn",
             flags => flags.Add(s_interactive),
             RunAsync),
     ];
-
-    /// <summary>
-    /// Splits a line into words, which may be quoted. Throws <see cref="CommandException"/> if a string literal is malformed.
-    /// </summary>
-    public static List<string> Words(string line)
-    {
-        var words = new List<string>();
-        for (int index = 0; index < line.Length;)
-        {
-            char first = line[index];
-            if (char.IsWhiteSpace(first))
-            {
-                index++;
-                continue;
-            }
-
-            if (first == '"')
-            {
-                int end = index + 1;
-                while (end < line.Length && line[end] != '"')
-                {
-                    end += line[end] == '\\' ? 2 : 1;
-                }
-
-                if (end < line.Length)
-                {
-                    byte[] bytes = GoText.Unquote(line[index..(end + 1)])
-                        ?? throw new CommandException(ExitCodes.InvalidInput, "invalid syntax");
-                    words.Add(GoText.FromBytes(bytes));
-                    index = end + 1;
-                    continue;
-                }
-            }
-            else if (first == '\'')
-            {
-                int end = line.IndexOf('\'', index + 1);
-                if (end > 0)
-                {
-                    words.Add(line[(index + 1)..end]);
-                    index = end + 1;
-                    continue;
-                }
-            }
-            else
-            {
-                int end = index;
-                while (end < line.Length && !char.IsWhiteSpace(line[end]))
-                {
-                    end++;
-                }
-
-                words.Add(line[index..end]);
-                index = end;
-                continue;
-            }
-
-            // Only a quotation mark that is never closed gets here. It is skipped, and the text after it is split as usual.
-            index++;
-        }
-
-        return words;
-    }
 
     private static async Task<int> RunAsync(CtlContext context)
     {
@@ -103,6 +43,11 @@ internal static class TxnCommand
         request.Success.AddRange(Section(ParseRequest));
         Prompt(context, prompts, "failure requests (get, put, del):");
         request.Failure.AddRange(Section(ParseRequest));
+        if (!prompts && !Input.IsTerminal)
+        {
+            RequireEndOfInput();
+        }
+
         TxnResponse response = await client.CallAsync((calls, options) =>
             new KV.KVClient(calls).TxnAsync(request, options), isRead: false).ConfigureAwait(false);
         Printer printer = context.Printer;
@@ -125,10 +70,29 @@ internal static class TxnCommand
         var found = new List<T>();
         while (ReadLine().Trim() is { Length: > 0 } line)
         {
-            found.Add(parse(line));
+            if (!IsEmptyOrComment(line))
+            {
+                found.Add(parse(line));
+            }
         }
 
         return found;
+    }
+
+    private static bool IsEmptyOrComment(string text) => text.AsSpan().TrimStart() is [] or ['#', ..];
+
+    /// <summary>Reads the rest of the input, and throws an error if it has more than empty lines and comments.</summary>
+    private static void RequireEndOfInput()
+    {
+        for (bool hasMore = true; hasMore;)
+        {
+            string line = Input.ReadLine(out hasMore);
+            if (!IsEmptyOrComment(line))
+            {
+                throw new CommandException(ExitCodes.InvalidInput,
+                    $"the transaction ends at its third empty line, but the input continues: {line.Trim()}");
+            }
+        }
     }
 
     /// <summary>Reads a line. Throws an error if the input ends before the line break.</summary>
@@ -147,12 +111,18 @@ internal static class TxnCommand
         }
 
         string target = line[..parenthesis], key = "", operation = "", value = "";
-        bool whole = TryScan(line[(parenthesis + 1)..], ref key, ref operation, ref value);
-        if (!whole)
+        string rest = line[(parenthesis + 1)..];
+        if (!TryScan(ref rest, ref key, ref operation, ref value))
         {
             throw new CommandException(ExitCodes.InvalidInput,
                 $"malformed comparison: {line}; "
                 + $"got {target}({GoText.Quote(GoText.ToBytes(key))}) {operation} {GoText.Quote(GoText.ToBytes(value))}");
+        }
+
+        if (!IsEmptyOrComment(rest))
+        {
+            throw new CommandException(ExitCodes.InvalidInput, $"malformed comparison: {line} (text follows the value; "
+                + "write each comparison on a line of its own, and escape quotes within a value)");
         }
 
         var compare = new Compare
@@ -194,7 +164,8 @@ internal static class TxnCommand
         }
     }
 
-    private static bool TryScan(string text, ref string key, ref string operation, ref string value)
+    /// <summary>Scans what follows the opening parenthesis. Here, unlike in a request, any Unicode space separates.</summary>
+    private static bool TryScan(ref string text, ref string key, ref string operation, ref string value)
     {
         text = text.TrimStart();
         if (ReadLiteral(ref text) is not { } foundKey)
@@ -209,9 +180,8 @@ internal static class TxnCommand
         }
 
         text = text[1..].TrimStart();
-        int end = text.IndexOf(' ', StringComparison.Ordinal);
-        operation = end < 0 ? text : text[..end];
-        text = end < 0 ? "" : text[end..].TrimStart();
+        operation = string.Concat(text.TakeWhile(letter => !char.IsWhiteSpace(letter)));
+        text = text[operation.Length..].TrimStart();
         if (ReadLiteral(ref text) is not { } foundValue)
         {
             return false;
@@ -246,7 +216,31 @@ internal static class TxnCommand
 
     private static RequestOp ParseRequest(string line)
     {
-        List<string> words = Words(line);
+        // A key or a value may begin with #, as in "put colour #fff". So a comment begins only after two arguments, or with a
+        // lone # in place of the end of a range.
+        List<string> words = RequestLine.Words(line, beginsComment: (before, word) => before.Count > 1
+            && ParseWords(line, before) switch
+            {
+                (not "put", _, [_]) => word == "#",
+                var (_, _, given) => given.Count > 1,
+            });
+        (string command, FlagSet flags, IReadOnlyList<string> arguments) = ParseWords(line, words);
+        if (arguments.Count > 2)
+        {
+            throw new CommandException(ExitCodes.InvalidInput, $"invalid txn request: {line} ({command} takes at most two "
+                + "arguments; quote a key or value that has spaces, and escape the quotes within it)");
+        }
+
+        return command switch
+        {
+            "get" => new RequestOp { RequestRange = KeyCommands.GetRequest(flags, arguments) },
+            "put" => new RequestOp { RequestPut = KeyCommands.PutRequest(flags, arguments, () => []) },
+            _ => new RequestOp { RequestDeleteRange = KeyCommands.DeleteRequest(flags, arguments) },
+        };
+    }
+
+    private static (string Command, FlagSet Flags, IReadOnlyList<string> Arguments) ParseWords(string line, List<string> words)
+    {
         if (words.Count < 2)
         {
             throw new CommandException(ExitCodes.InvalidInput, $"invalid txn compare request: {line}");
@@ -267,23 +261,15 @@ internal static class TxnCommand
             default: KeyCommands.DeleteFlags(flags); break;
         }
 
-        IReadOnlyList<string> arguments;
         try
         {
-            arguments = flags.Parse(words.GetRange(1, words.Count - 1), out _);
+            return (matching[0], flags, flags.Parse(words.GetRange(1, words.Count - 1), out _));
         }
         catch (CommandException)
         {
             Console.Error.Write($"Usage:\n  {matching[0]} [flags]\n\nFlags:\n{HelpText.Lines(flags.All)}\n");
             throw new CommandException(ExitCodes.InvalidInput, $"invalid txn request: {line}");
         }
-
-        return matching[0] switch
-        {
-            "get" => new RequestOp { RequestRange = KeyCommands.GetRequest(flags, arguments) },
-            "put" => new RequestOp { RequestPut = KeyCommands.PutRequest(flags, arguments, () => []) },
-            _ => new RequestOp { RequestDeleteRange = KeyCommands.DeleteRequest(flags, arguments) },
-        };
     }
 
     private static long Number(string line, string value) =>

@@ -61,7 +61,7 @@ internal static class WatchCommand
     {
         while (!watches.Ended.IsCompleted && Input.ReadLine(out bool isWhole).Trim() is var line && isWhole)
         {
-            List<string> words = TxnCommand.Words(line);
+            List<string> words = RequestLine.Words(line);
             string? problem = words switch
             {
                 [] => "Invalid command:  (watch and progress supported)",
