@@ -26,7 +26,7 @@ internal static class CtlProgram
             ("get", "Gets a key or the range of keys [key, range_end)"),
             ("import", "Writes the keys of an exported file to the cluster"),
             ("lease", "Grants, renews, inspects and revokes leases"),
-            ("ls", "Lists the keys and folders directly under a prefix"),
+            ("ls", "Lists the keys and folders directly in a folder"),
             ("put", "Sets the value of a key"),
             ("txn", "Runs a transaction that is read from standard input"),
             ("undo", "Reverts the keys under a prefix to an earlier state"),

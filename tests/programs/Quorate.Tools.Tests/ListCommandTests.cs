@@ -26,7 +26,9 @@ public sealed class ListCommandTests : IAsyncLifetime
     [Theory]
     [InlineData("ls", "/a /a/ /ab/ x::y::z")]
     [InlineData("ls /a/", "/a/ /a/b /a/b/ /a/c/")]
-    [InlineData("ls /a", "/a /a/ /a/b /a/b/ /a/c/ /ab/")]
+    [InlineData("ls /a", "/a/ /a/b /a/b/ /a/c/")]
+    [InlineData("ls /ab/1", "")]
+    [InlineData("ls x --separator=::", "x::y::")]
     [InlineData("ls x:: --separator=::", "x::y::")]
     [InlineData("ls /a/ --rev=1", "")]
     [InlineData("ls /none/", "")]
@@ -52,7 +54,7 @@ public sealed class ListCommandTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("ls a b", "at most one prefix")]
+    [InlineData("ls a b", "at most one folder")]
     [InlineData("ls --separator=", "must not be empty")]
     [InlineData("ls --rev=99", "future revision")]
     public async Task Bad_arguments_are_refused(string command, string reason)

@@ -17,9 +17,10 @@ internal static class ListCommand
         .Where(text => text.Length > 0, "must not be empty");
     private static readonly Flag<long> s_revision = Flag.Unsigned("rev", 0, "Revision to list; 0 means the latest one");
 
-    public static readonly CtlCommand Command = new("ls", "[options] [prefix]",
-        "Lists the keys and folders directly under a prefix, at one revision. A folder is the keys that begin alike up to the "
-        + "next separator. It is printed with that separator, and the keys in it are skipped",
+    public static readonly CtlCommand Command = new("ls", "[options] [folder]",
+        "Lists the keys and folders directly in a folder, at one revision. A folder is the keys that begin alike up to the "
+        + "next separator. It is printed with that separator, and the keys in it are skipped. The argument may omit its last "
+        + "separator",
         "etcdctl ls /config/", flags => flags.Add(s_separator, s_revision), RunAsync)
     {
         YieldsAbbreviations = true,
@@ -27,13 +28,17 @@ internal static class ListCommand
 
     private static async Task<int> RunAsync(CtlContext context)
     {
-        ByteString prefix = context.Arguments.Count <= 1 ? ToBytes(string.Concat(context.Arguments))
-            : throw CommandException.BadArguments("ls command takes at most one prefix");
+        string folder = context.Arguments.Count <= 1 ? string.Concat(context.Arguments)
+            : throw CommandException.BadArguments("ls command takes at most one folder");
+
+        // Without its last separator, the prefix of /service/pg would also cover the neighbour /service/pg2/.
+        string separator = context.Flags.Get(s_separator);
+        ByteString prefix =
+            ToBytes(folder.Length == 0 || folder.EndsWith(separator, StringComparison.Ordinal) ? folder : folder + separator);
         Printer printer = context.Printer;
         await using EtcdClient client = await context.ConnectForPagesAsync().ConfigureAwait(false);
         var live = new LivePrefixClient(client, prefix);
-        var reader = new FolderReader(request => live.ReadPageAsync(request, default), prefix,
-            ToBytes(context.Flags.Get(s_separator)));
+        var reader = new FolderReader(request => live.ReadPageAsync(request, default), prefix, ToBytes(separator));
         var listing = new RangeResponse();
         await foreach (List<KeyValue> page in reader.ReadAsync(context.Flags.Get(s_revision)).ConfigureAwait(false))
         {
