@@ -135,6 +135,15 @@ public sealed class PrefixCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task An_export_without_keys_replaces_only_a_file_without_keys()
+    {
+        await PutAsync("/s/a=1");
+        await RunAllAsync("export /none/ --out ~/f", "export /none/ --out ~/f", "export /s/ --out ~/f");
+        Assert.Contains("no key begins with \"/z/\"", await RunAsync("export /z/ --out ~/f", code: 1));
+        Assert.Equal(await RunAsync("export /s/"), await File.ReadAllTextAsync(Assert.Single(Directory.GetFiles(_folder))));
+    }
+
+    [Fact]
     public async Task Only_a_complete_export_replaces_the_file()
     {
         await PutAsync("/s/a=1", "/s/a=2");

@@ -15,7 +15,7 @@ internal static class ExportCommand
 {
     private static readonly Flag<long> s_revision = Flag.Unsigned("rev", 0, "Revision to export; 0 means the latest one");
     private static readonly Flag<string> s_out = Flag.Text("out", "-",
-        "File to write, which is replaced only when the export is complete; - is standard output")
+        "File to write; - is standard output. Its content is replaced only by a complete export that has keys")
         .Where(path => path.Length > 0 && !Directory.Exists(path), "must name a file");
 
     public static FlagSet Flags(FlagSet flags) =>
@@ -50,6 +50,12 @@ internal static class ExportCommand
             throw new CommandException(ExitCodes.Error, $"the export failed, because revision {revision} has been compacted");
         }
 
+        if (writer.Count == 0 && file is { ReplacesContent: true } && !IsEmptyExport(path))
+        {
+            throw new CommandException(ExitCodes.Error, $"no key begins with {GoText.Quote(prefix.Span)}, so {path} is kept; "
+                + "check the prefix and the endpoints, or delete the file first");
+        }
+
         writer.End();
         file?.Commit();
 
@@ -62,5 +68,20 @@ internal static class ExportCommand
         }
 
         return ExitCodes.Success;
+    }
+
+    /// <summary>Such a file may be replaced, so that a regular export of a prefix that is still empty keeps working.</summary>
+    private static bool IsEmptyExport(string path)
+    {
+        try
+        {
+            using FileStream stream = File.OpenRead(path);
+            using ImportFile old = ImportParser.Parse(stream);
+            return old.Count == 0;
+        }
+        catch (InvalidDataException)
+        {
+            return false;
+        }
     }
 }

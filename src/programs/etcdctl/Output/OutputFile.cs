@@ -21,6 +21,7 @@ internal sealed class OutputFile : IDisposable
         }
         else
         {
+            ReplacesContent = old is not null;
             old?.Dispose();
             path = old is null ? path : File.ResolveLinkTarget(Path.GetFullPath(path), returnFinalTarget: true)?.FullName ?? path;
             _partial = new PartialFile(path);
@@ -35,6 +36,9 @@ internal sealed class OutputFile : IDisposable
     }
 
     public TextWriter Writer { get; }
+
+    /// <summary>Whether <see cref="Commit"/> would replace a file that is not empty.</summary>
+    public bool ReplacesContent { get; }
 
     public void Commit()
     {
