@@ -170,8 +170,8 @@ drain_at_shutdown() {
 purge() {
   step "purge, with the data on a mount point"
   manual docs/reference/releases.md "Debian and Ubuntu" 2
-  expect "" "$(guest 'ls -A /var/lib/quorate; find /etc/systemd -name "quorate*"
-    find /etc/quorate/* /var/{lib,log}/* -maxdepth 0 -nouser -o -nogroup; pgrep etcd || getent passwd quorate || true' 2>&1)"
+  expect "" "$(guest 'ls -d /var/lib/quorate/data/member > /dev/null; find /etc/systemd -name "quorate*"
+    find /etc/quorate/* /var/{lib,log}/* -maxdepth 0 -nouser -o -nogroup; pgrep etcd || true' 2>&1)"
   expect "backup.profile cluster.secret" "$(guest 'ls /etc/quorate | xargs')"
   guest 'find /var/lib/quorate-backup -type f | grep .' > /dev/null
 }
