@@ -138,6 +138,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
             new PlainPeerPortGuard(flags, unbound.PeerListenUrls).CheckNewMember();
         }
 
+        DataDirectorySetup.RefuseOtherLayout(unbound.DataDirectory, unbound.Name);
         DataDirectorySetup.Inspect(unbound.DataDirectory, log);
 
         var tls = new TlsSettingsFactory(unbound, log);

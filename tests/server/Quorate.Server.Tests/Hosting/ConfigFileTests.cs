@@ -190,6 +190,27 @@ public sealed class ConfigFileTests : IDisposable
         Assert.Equal(("m", warnings), (options.Name, options.Notes.Count(note => note.Level == "warn")));
     }
 
+    [Theory]
+    [InlineData("data-dir: /srv/données")]
+    [InlineData("log-outputs: [é.log]")]
+    [InlineData("\u00a0data-dir: /srv")]
+    public void A_setting_that_is_not_UTF8_is_rejected_but_a_comment_is_not(string line)
+    {
+        File.WriteAllText(_file, $"name: m # café\n{line}\n", System.Text.Encoding.Latin1);
+        Assert.Matches("line 2: .*is not valid UTF-8",
+            Assert.Throws<OptionsException>(() => Parse(["--config-file", _file])).Message);
+    }
+
+    /// <summary>.NET has already replaced the invalid bytes of arguments and variables.</summary>
+    [Fact]
+    public void A_flag_or_a_variable_that_is_not_UTF8_is_rejected()
+    {
+        const string Expected = "the value of data-dir is not valid UTF-8";
+        Assert.StartsWith(Expected, Assert.Throws<OptionsException>(() => Parse(["--data-dir=caf\ufffd"])).Message);
+        Assert.StartsWith(Expected, Assert.Throws<OptionsException>(() =>
+            EtcdOptions.FromCommandLine([], new Dictionary<string, string> { ["ETCD_DATA_DIR"] = "caf\ufffd" })).Message);
+    }
+
     [Fact]
     public void A_directory_is_rejected_as_a_config_file() => Assert.EndsWith("is a directory",
         Assert.Throws<OptionsException>(() => Parse(["--config-file", AppContext.BaseDirectory])).Message);

@@ -1,3 +1,4 @@
+using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Startup;
 using Quorate.Server.Logging;
 
@@ -23,6 +24,40 @@ public sealed class DataDirectoryTests : IDisposable
         Assert.All(["a", "a/b", "a/b/data"], name => Assert.Equal(
             UnixFileMode.UserRead | UnixFileMode.UserWrite | UnixFileMode.UserExecute,
             File.GetUnixFileMode($"{_directory.FullName}/{name}")));
+    }
+
+    [Theory]
+    [InlineData("", "a.etcd")]
+    [InlineData("a.etcd", "")]
+    public async Task A_member_does_not_start_empty_on_a_volume_that_has_its_data_in_the_other_layout(string used, string given)
+    {
+        string data = Path.Join(_directory.FullName, used), path = Path.Join(_directory.FullName, given);
+        Directory.CreateDirectory(Path.Join(data, "member", "snap"));
+        var options = new EtcdOptions(new Dictionary<string, string>
+        {
+            ["name"] = "a",
+            ["data-dir"] = path,
+            ["listen-peer-urls"] = "http://127.0.0.1:0",
+            ["listen-client-urls"] = "http://127.0.0.1:0",
+            ["advertise-client-urls"] = "http://127.0.0.1:0",
+        });
+
+        StartException error = await Assert.ThrowsAsync<StartException>(() => EtcdServer.StartAsync(options, EtcdLog.Default));
+
+        Assert.Contains($"ETCD_DATA_DIR to {data};", error.Message, StringComparison.Ordinal);
+        Assert.False(Directory.Exists(Path.Join(path, "member")));
+    }
+
+    [Theory]
+    [InlineData("", "b.etcd")]
+    [InlineData("a.etcd", "b.etcd")]
+    [InlineData("restored", "")]
+    [InlineData("", "a.etcd", "")]
+    [InlineData("a.etcd", "a.etcd", "")]
+    public void Other_members_nearby_do_not_hinder_a_start(string given, params string[] used)
+    {
+        Array.ForEach(used, folder => Directory.CreateDirectory(Path.Join(_directory.FullName, folder, "member", "snap")));
+        DataDirectorySetup.RefuseOtherLayout(Path.Join(_directory.FullName, given), "a");
     }
 
     [Fact]

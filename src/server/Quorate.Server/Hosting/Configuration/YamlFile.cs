@@ -83,6 +83,10 @@ internal sealed class YamlFile
     private YamlValue.Scalar Scalar()
     {
         Scalar scalar = _parser.Consume<Scalar>();
+        if (GarbledText.IsIn(scalar.Value))
+        {
+            throw new YamlException(scalar.Start, scalar.Start, $"the text {GarbledText.Complaint}");
+        }
 
         // Word processors replace quotes by typographic ones, which YAML treats as part of the text. Remove such a pair, and
         // treat the value as quoted.

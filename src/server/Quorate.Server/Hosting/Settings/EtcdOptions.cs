@@ -178,6 +178,11 @@ public sealed class EtcdOptions
 
         Flag<string> secret = flagsOnly.Security.Secret.File;
         EnvironmentVariables.AddTo(configured, environment);
+        if (configured.Values.FirstOrDefault(setting => GarbledText.IsIn(setting.Value)).Key is { } garbled)
+        {
+            throw new OptionsException($"the value of {garbled} {GarbledText.Complaint}");
+        }
+
         return new EtcdOptions(configured.Values) { Notes = configured.Notes }
             .CheckV2Stage(isFlag: flagsOnly.Clustering.V2Deprecation.IsSet)
             .CheckSecret(environment.ContainsKey(secret.Definition.Variable),

@@ -58,6 +58,24 @@ internal static class DataDirectorySetup
             ("data-dir", path), ("dir-type", hasMember ? "member" : "empty"));
     }
 
+    /// <summary>
+    /// Throws a <see cref="StartException"/> if the data directory has no member, but the same volume has one in the other usual
+    /// layout. Without the setting data-dir, a volume that is the working directory has the data in its folder NAME.etcd. If the
+    /// setting names the volume, the data is at its top. Images differ in this, and changing the image must not found a cluster.
+    /// </summary>
+    /// <param name="path">The data directory.</param>
+    /// <param name="name">The name of the member.</param>
+    public static void RefuseOtherLayout(string path, string name)
+    {
+        string own = Path.TrimEndingDirectorySeparator(Path.GetFullPath(path)), folder = $"{name}.etcd";
+        string other = Path.GetFileName(own) == folder ? Path.GetDirectoryName(own)! : Path.Join(own, folder);
+        if (!Directory.Exists(Path.Join(own, "member")) && Directory.Exists(Path.Join(other, "member", "snap")))
+        {
+            throw new StartException($"the data directory has no member, but {other} has one; to use it, set --data-dir or "
+                + $"ETCD_DATA_DIR to {other}; to start empty, move its folder \"member\" away", ("data-dir", path));
+        }
+    }
+
     /// <summary>Creates the directory if it is missing, and checks that files can be written there.</summary>
     public static void Prepare(string path, EtcdLog log)
     {
