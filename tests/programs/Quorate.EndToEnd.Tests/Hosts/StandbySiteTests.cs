@@ -23,7 +23,7 @@ public sealed class StandbySiteTests : IAsyncLifetime
     private static string Empty => ManualShell.Blocks(Page, "4. Add the other two", "package")[0];
 
     private static string[] GoEtcdctl =>
-        [Comparison.GoEtcdctl, $"--endpoints={Endpoints}", "--cacert=app/ca.crt", "--cert=app/tls.crt", "--key=app/tls.key"];
+        [Comparison.GoEtcdctl, $"--endpoints={Endpoints}", "--cacert=app/ca.crt", "--cert=app/client.crt", "--key=app/client.key"];
 
     public async ValueTask InitializeAsync() => _bed = await TestBed.CreateAsync();
 
@@ -35,7 +35,7 @@ public sealed class StandbySiteTests : IAsyncLifetime
         await SetUpAsync();
         RunningProgram watch = _app.Start([.. GoEtcdctl, "watch", "--prefix", "--rev=1", "/keys/"]);
         RunningProgram cache = _app.Start(Programs.Built("tests/programs", "Quorate.Workload"), "cache",
-            $"{Endpoints};authorityFile=app/ca.crt;certificateFile=app/tls.crt;keyFile=app/tls.key");
+            $"{Endpoints};authorityFile=app/ca.crt;certificateFile=app/client.crt;keyFile=app/client.key");
         await WriteAsync(_a[0], "replicated", cache);
         string lag = await _b[0].ShellAsync(ManualShell.Block(Page, "See how far the replicas lag", "package"));
         Assert.Equal((3, 6), (Regex.Count(lag, " replica "), Regex.Count(lag, @"\| +https://")));
@@ -108,6 +108,7 @@ public sealed class StandbySiteTests : IAsyncLifetime
             report => Assert.Matches(@"^.*log up to entry \d+ of term \d+", report));
         await _b[0].ShellAsync(ManualShell.Block(Page, "3. Make it the cluster", "package"));
         await Task.WhenAll(_b[1..].Select(member => member.ShellAsync(Empty)));
+        await AwaitRolesAsync(voters: 1, replicas: 2, _b[0]);
         await _b[0].ShellAsync(ManualShell.Blocks(Page, "4. Add the other two", "package")[1]);
         await AwaitRolesAsync(voters: 3, replicas: 0, _b[0]);
     }
