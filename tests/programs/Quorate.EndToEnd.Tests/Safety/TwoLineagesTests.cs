@@ -138,6 +138,10 @@ public sealed class TwoLineagesTests
         await Ctl.To(cluster.Members[0]).RunAsync("member", "add", "typo", $"--peer-urls={Host.Loopback().PeerUrl}", LongTimeout);
         await cluster.Members[0].KillAsync();
         cluster.Members[0].Restart();
+        Assert.Equal(1, await cluster.Members[0].Program!.ExitAsync());
+        Assert.Contains("member/forced", cluster.Members[0].Program!.Output, StringComparison.Ordinal);
+        File.Delete($"{cluster.Members[0].DataDirectory}/member/forced");
+        cluster.Members[0].Restart();
         await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", "key", "value");
 
         cluster.Members[1..].ForEach(member => member.Restart());
