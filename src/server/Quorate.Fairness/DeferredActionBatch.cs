@@ -29,25 +29,42 @@ internal static class DeferredActionBatch
     {
         try
         {
-            // Read the count anew each time, because a running action may defer further ones.
-            while (t_depth == 1 && t_begun < t_later?.Count)
+            if (t_depth == 1)
+            {
+                Flush();
+            }
+        }
+        finally
+        {
+            t_depth--;
+        }
+    }
+
+    /// <summary>
+    /// Runs the deferred actions now, including those of outer steps. A step whose length depends on a queue running empty must
+    /// call it after each item, because a connection sends nothing at all while its output is deferred.
+    /// </summary>
+    public static void Flush()
+    {
+        try
+        {
+            // Read the count anew each time, because a running action may defer further ones, or flush.
+            while (t_begun < t_later?.Count)
             {
                 t_later[t_begun++]();
             }
         }
         finally
         {
-            if (t_depth == 1 && t_begun < t_later?.Count)
+            if (t_begun < t_later?.Count)
             {
                 // An action has thrown. Run the remaining ones anyway: they belong to other connections and loops, which would
                 // otherwise wait forever.
-                End();
+                Flush();
             }
-            else if (--t_depth == 0)
-            {
-                t_later?.Clear();
-                t_begun = 0;
-            }
+
+            t_later?.Clear();
+            t_begun = 0;
         }
     }
 

@@ -17,6 +17,26 @@ public sealed class DeferredActionBatchTests
         Assert.Equal(["work"], _done);
     }
 
+    /// <summary>A deferred action may run a whole loop, which must not hold up the actions behind it.</summary>
+    [Fact]
+    public void A_flush_within_an_action_runs_the_remaining_ones_once()
+    {
+        DeferredActionBatch.Begin();
+        DeferredActionBatch.Do(() =>
+        {
+            DeferredActionBatch.Begin();
+            DeferredActionBatch.Do(() => _done.Add("inner"));
+            DeferredActionBatch.Flush();
+            DeferredActionBatch.Do(() => _done.Add("last"));
+            _done.Add("loop");
+            DeferredActionBatch.End();
+        });
+        DeferredActionBatch.Do(() => _done.Add("outer"));
+        DeferredActionBatch.End();
+
+        Assert.Equal(["outer", "inner", "loop", "last"], _done);
+    }
+
     [Fact]
     public void An_action_that_queues_itself_runs_again()
     {

@@ -220,7 +220,9 @@ internal sealed class Applier : Worker
                 _queue.TryDequeue(out _);
             }
 
-            // Also between entries, because the queue of a member that lags behind is never empty.
+            // Also between entries, because the queue of a member that lags behind is never empty. The responses go first,
+            // because the others may wait for the disk.
+            DeferredActionBatch.Flush();
             _compaction.StepIfDue();
             _batches.FreezeIfDue();
         }

@@ -1,3 +1,4 @@
+using Quorate.Fairness;
 using Quorate.Raft;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
@@ -95,7 +96,7 @@ internal sealed class MemberLoop : Worker
 
     protected override void Work()
     {
-        do
+        while (true)
         {
             BeginStep();
             HandleEvents();
@@ -116,10 +117,14 @@ internal sealed class MemberLoop : Worker
             HandleReady();
             _inbox.AwaitsApplied = _proposals.Queue.HasWaiting
                 || _node.LogEntries.Applying < Math.Min(_node.LogEntries.Committed, _node.LogEntries.Durable);
-        }
-        while (_inbox.HasEvents || _inbox.HasMessages || !_inbox.Proposals.IsEmpty);
+            _calls.Release();
+            if (!_inbox.HasEvents && !_inbox.HasMessages && _inbox.Proposals.IsEmpty)
+            {
+                return;
+            }
 
-        _calls.Release();
+            DeferredActionBatch.Flush();
+        }
     }
 
     private void HandleEvents()
