@@ -16,10 +16,12 @@ internal static class ChurnRows
     public static IReadOnlyList<Row> All { get; } =
     [
         new("churn", Group.Own, (server, _) => Churn(server, liveBytes: 300_000_000)),
+        new("churn-cold", Group.Own, (server, _) => Churn(server, liveBytes: 300_000_000, oneIn: 10)),
         new("churn5g", Group.Own, (server, _) => Churn(server, liveBytes: 5_000_000_000)),
     ];
 
-    private static Figure[] Churn(ServerUnderTest server, long liveBytes)
+    /// <param name="oneIn">Only one in so many objects changes, and there are as many times more rounds.</param>
+    private static Figure[] Churn(ServerUnderTest server, long liveBytes, int oneIn = 1)
     {
         var random = new Random(1);
         int[] keys = [.. Enumerable.Range(0, (int)(liveBytes / ((SmallestObject + LargestObject) / 2)))];
@@ -29,14 +31,16 @@ internal static class ChurnRows
         double live = sizes.Sum(size => (long)size);
 
         Rewrite();
+        keys = keys[..(keys.Length / oneIn)];
+        double changing = keys.Sum(key => (long)sizes[key]);
         long mark = server.Status().Header.Revision, mostInUse = 0;
         List<Sample> rounds = [];
-        for (int round = 0; round <= Compactions; round++)
+        for (int round = 0; round <= Compactions * oneIn; round++)
         {
             rounds.Add(Rewrite());
             StatusResponse status = server.Status();
             mostInUse = Math.Max(mostInUse, status.DbSizeInUse);
-            if (round < Compactions)
+            if (round < Compactions * oneIn)
             {
                 server.Ask(Requests.Compact, new CompactionRequest { Revision = mark });
                 mark = status.Header.Revision;
@@ -48,7 +52,7 @@ internal static class ChurnRows
             rounds[^1].OwnMiB, rounds.Sum(round => round.Errors));
         return
         [
-            .. all.Figures, new("MB/s", rounds.Count * live / 1e6 / all.Time.TotalSeconds),
+            .. all.Figures, new("MB/s", rounds.Count * changing / 1e6 / all.Time.TotalSeconds),
             new("most bytes in use per live byte", mostInUse / live),
         ];
 

@@ -58,9 +58,6 @@ internal sealed class Batch
 
     public long RowBytes { get; private set; }
 
-    /// <summary>The number of new rows, with one for each key of a large deletion.</summary>
-    public long NewRows { get; private set; }
-
     /// <summary>
     /// The approximate memory use in bytes, including the parts of the key index that large deletions keep alive.
     /// </summary>
@@ -106,7 +103,6 @@ internal sealed class Batch
     public void AddRow(long main, long sub, bool isTombstone, byte[] value)
     {
         RowBytes += value.Length;
-        NewRows++;
         (int chunk, int offset) = value.Length > MaxCopied ? (Add(ref _chunks, ref _chunkCount, value), 0) : Copy(value);
         Add(ref _rows, ref _rowCount, new PendingRow(main, (int)sub, chunk, value.Length, (ushort)offset, isTombstone));
         Count(value.Length);
@@ -118,7 +114,6 @@ internal sealed class Batch
         int list = Add(ref _deletions, ref _deletionCount, keys);
         Add(ref _rows, ref _rowCount, new PendingRow(keys.Revision, firstSub + keys.Count - 1, ~list, keys.Count, 0, true));
         RowBytes += keys.KeyBytes;
-        NewRows += keys.Count;
         MemorySize += keys.KeptBytes;
         Operations += keys.Count;
     }

@@ -6,36 +6,43 @@ namespace Quorate.Replication.Applying;
 
 /// <summary>
 /// Runs the committer's part of a compaction, the scan of the history, between commits. The scan yields to writes, but they pay
-/// for the history that they make: each committed byte owes some scanned bytes, whatever the pauses. Once half of the quota is
-/// used, a scan that is slower than that slows the writes down, instead of falling behind until the quota stops them. It belongs
-/// to the committer's thread.
+/// for the history that they make: each committed byte owes some scanned bytes, whatever the pauses. It belongs to the
+/// committer's thread.
 /// </summary>
+/// <remarks>
+/// A scan may have to read the whole database before it frees anything, and must end before the writes have used the room that is
+/// left in the quota and on the disk. So it needs to read size / room bytes for each written one. It aims at a multiple of that,
+/// as far as writes do not notice. Only if it falls behind the need itself does it delay commits, and then slow the writes down.
+/// </remarks>
 internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, MemberOptions options)
 {
-    /// <summary>
-    /// The bytes that a written byte owes. A scan reads the live rows as well as the obsolete ones, so with rows of similar
-    /// sizes it ends before the writes have added a quarter of the database.
-    /// </summary>
-    private const int ScannedPerWritten = 4;
+    /// <summary>The scan aims at this multiple of its need, and so to end when a quarter of the room is used.</summary>
+    private const int Margin = 4;
 
-    /// <summary>The bytes that a row counts besides its own, because finding and deleting it takes about as long.</summary>
-    private const int BytesPerRow = 1024;
+    /// <summary>However much room is left, it aims to end before the writes have added this fraction of the database.</summary>
+    private const int MinPrice = 4;
 
-    /// <summary>The debt of the largest batch. More is forgiven, so that the writes recover soon after a slow disk has.</summary>
-    private const long MaxDebt = ScannedPerWritten * (40L << 20);
+    /// <summary>Without a limit, the last bytes of room would stop the deletions that could make more.</summary>
+    private const int MaxNeed = 16;
 
-    /// <summary>The longest time for which the debt ordinarily delays the next commit. Writes hardly notice that.</summary>
+    /// <summary>The largest batch. Debt for more is forgiven, so that the writes recover soon after a slow disk has.</summary>
+    private const long MaxUnpaidBytes = 40L << 20;
+
+    /// <summary>The longest time for which the aim delays the next commit. Writes hardly notice that.</summary>
     private static readonly TimeSpan s_longestRun = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>The same once half of the quota is used. It is well below the timeout of a write.</summary>
+    /// <summary>The same for the need. It is well below the timeout of a write.</summary>
     private static readonly TimeSpan s_longestUrgentRun = TimeSpan.FromSeconds(1);
 
     private readonly long _quota = Quota.Of(options.QuotaBackendBytes);
     private readonly BackgroundPace _pace = new(keyspace, options.Time) { FreesMemory = true };
     private readonly TimeProvider _time = options.Time;
 
-    /// <summary>The bytes that are still owed. Until the next commit, it is negative if the scan has done more.</summary>
+    /// <summary>The bytes that the aim still demands. Until the next commit, it is negative if the scan has done more.</summary>
     private long _debt;
+
+    /// <summary>The same for the need, and so a part of <see cref="_debt"/>.</summary>
+    private long _urgentDebt;
     private int _stepsSinceCommit;
 
     /// <summary>The pause that an explicit --compaction-sleep-interval demands after the last run, and its start.</summary>
@@ -55,16 +62,31 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
     public TimeSpan DueIn => _debt > 0 ? _explicitPause.Length - _time.GetElapsedTime(_explicitPause.Since) : _pace.DueIn;
 
     /// <summary>
-    /// The bytes that a batch may hold before callers that write much must wait. While urgent runs have too little time to pay
-    /// the debt, it is what the last one has paid for. Any thread may read it.
+    /// The bytes that a batch may hold before callers that write much must wait. While runs have too little time or disk space
+    /// to pay the urgent debt, it is what the last one has paid for. Any thread may read it.
     /// </summary>
     public long Allowance => keyspace.CanScanCompacted ? Volatile.Read(ref _allowance) : long.MaxValue;
 
-    /// <summary>Records a commit that has added this many rows, with this many bytes in all.</summary>
-    public void NoteCommit(long rows, long bytes)
+    /// <summary>The bytes to scan for each written byte, so that the scan ends before the room does.</summary>
+    private double Need
     {
-        _debt = keyspace.CanScanCompacted ? Math.Clamp(_debt + (ScannedPerWritten * CostOf(rows, bytes)), 0, MaxDebt) : 0;
+        get
+        {
+            long size = backend.QuotaSize, room = Math.Min(_quota - size, options.Disk?.Spare ?? long.MaxValue);
+            return Math.Min((double)size / Math.Max(room, 1), MaxNeed);
+        }
+    }
+
+    /// <summary>Records a commit that has added rows of this many bytes.</summary>
+    public void NoteCommit(long bytes)
+    {
+        double need = Need;
+        (_debt, _urgentDebt) = keyspace.CanScanCompacted
+            ? (Owe(_debt, Math.Max(Margin * need, MinPrice)), Owe(_urgentDebt, need))
+            : (0, 0);
         _stepsSinceCommit = 0;
+
+        long Owe(long debt, double price) => (long)Math.Clamp(debt + (price * bytes), 0, price * MaxUnpaidBytes);
     }
 
     /// <summary>Makes one step of the scan, and more while a debt remains.</summary>
@@ -72,7 +94,7 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
     public void Run(Action stepped)
     {
         long began = _time.GetTimestamp(), rows = 0, owed = _debt;
-        bool isUrgent = backend.QuotaSize >= _quota / 2, isOver;
+        bool isOver;
         _ = _pace.TryBegin();
         do
         {
@@ -80,14 +102,16 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
             (rows, _stepsSinceCommit) = (rows + read, _stepsSinceCommit + 1);
 
             // A step without rows has walked the index instead, which takes about as long as a full one.
-            _debt -= read > 0 ? CostOf(read, bytes) : BackgroundPace.BytesPerStep;
+            long paid = read > 0 ? bytes : BackgroundPace.BytesPerStep;
+            (_debt, _urgentDebt) = (_debt - paid, _urgentDebt - paid);
             stepped();
-            isOver = _time.GetElapsedTime(began) >= (isUrgent ? s_longestUrgentRun : s_longestRun);
+            isOver = _time.GetElapsedTime(began) >= (_urgentDebt > 0 ? s_longestUrgentRun : s_longestRun);
         }
         while (_debt > 0 && !isOver && HasWork
             && !(options.HasCompactionSleepInterval && rows >= options.CompactionBatchLimit));
 
-        Volatile.Write(ref _allowance, isUrgent && isOver && _debt > 0 ? (owed - _debt) / ScannedPerWritten : long.MaxValue);
+        bool isBehind = _urgentDebt > 0 && (isOver || !HasWork);
+        Volatile.Write(ref _allowance, isBehind ? (long)((owed - _debt) / Need) : long.MaxValue);
 
         // The configured pause is meant for a full batch of rows. A run that has scanned fewer, because they were large, pauses
         // for a proportionally shorter time.
@@ -95,6 +119,4 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
         options.Metrics.CompactionPause.Observe(_pace.End(pause).TotalMilliseconds);
         _explicitPause = (options.HasCompactionSleepInterval ? pause : TimeSpan.Zero, _time.GetTimestamp());
     }
-
-    private static long CostOf(long rows, long bytes) => bytes + (rows * BytesPerRow);
 }

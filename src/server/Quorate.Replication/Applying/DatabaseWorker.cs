@@ -1,3 +1,4 @@
+using Quorate.Fairness;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
@@ -51,7 +52,7 @@ internal sealed class DatabaseWorker : Worker
     /// </summary>
     private readonly Lock _busy = new();
     private Action[]? _request;
-    private (long Count, long Bytes) _requestedRows;
+    private long _requestedBytes;
     private TaskCompletionSource? _defragmentation;
     private long _lastShrink;
     private long _lastPurge;
@@ -97,7 +98,7 @@ internal sealed class DatabaseWorker : Worker
     /// </summary>
     public void Begin(Action[] afterwards)
     {
-        _requestedRows = _backend.Frozen is { } batch ? (batch.NewRows, batch.RowBytes) : default;
+        _requestedBytes = _backend.Frozen?.RowBytes ?? 0;
         Volatile.Write(ref _request, afterwards);
         Wake();
     }
@@ -166,6 +167,9 @@ internal sealed class DatabaseWorker : Worker
     protected override void Work()
     {
         CommitRequested();
+
+        // The responses that the commit has released must not wait for the disk again.
+        DeferredActionBatch.Flush();
 
         // Deleting gigabytes at once stalls a disk. So old files are purged not only at the interval, but also whenever the
         // write-ahead log has grown by one segment.
@@ -297,7 +301,7 @@ internal sealed class DatabaseWorker : Worker
                 action();
             }
 
-            _scanner.NoteCommit(_requestedRows.Count, _requestedRows.Bytes);
+            _scanner.NoteCommit(_requestedBytes);
             Volatile.Write(ref _request, null);
         }
 

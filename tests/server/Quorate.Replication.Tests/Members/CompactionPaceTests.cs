@@ -14,6 +14,7 @@ public sealed class CompactionPaceTests
     private static readonly string s_value = new('v', ValueSize);
 
     private readonly VirtualCluster _cluster = new("a");
+    private readonly FakeTimeProvider _time = new();
 
     private Member Member => _cluster[0].Running;
 
@@ -57,44 +58,71 @@ public sealed class CompactionPaceTests
         Assert.Equal(20, Member.Keyspace.CompactedRows);
     }
 
-    /// <summary>The database has 24 MB, and each step of the scan reads 53 rows in 100 ms.</summary>
-    [Theory]
-    [InlineData(40_000_000, 10, 2_790_000)]
-    [InlineData(60_000_000, 1, long.MaxValue)]
-    public void A_slow_scan_holds_writes_back_only_once_half_of_the_quota_is_used(long quota, int steps, long allowance)
+    /// <summary>Nine tenths of the keys never change, and each scan must pass them first. The data needs 14.4 MB.</summary>
+    [Fact]
+    public void Compactions_keep_up_near_the_quota_although_most_objects_are_old()
     {
-        Start(options => options);
+        Start(options => options with { QuotaBackendBytes = 17_000_000 });
         Fill();
-        Fill();
-        Compact(Member.Keyspace.Revision);
-        var time = new FakeTimeProvider();
-        var step = TimeSpan.FromMilliseconds(100);
-        var scanner = new CompactionScanner(Member.Keyspace, Member.Backend,
-            Member.Options with { Time = time, QuotaBackendBytes = quota });
-
-        scanner.NoteCommit(rows: 200, bytes: 200 * ValueSize);
-
-        Assert.Equal((steps, TimeSpan.Zero), (Run(), scanner.DueIn));
-        Assert.InRange(scanner.Allowance, allowance - 10_000, allowance);
-        long held = scanner.Allowance;
-        while (scanner.DueIn <= TimeSpan.Zero)
+        long mark = Member.Keyspace.Revision;
+        for (int round = 0; round < 30; round++)
         {
-            scanner.Run(stepped: () => Assert.Equal(held, scanner.Allowance));
+            PutDuringCommit(0, count: Keys / 20);
+            PutDuringCommit(Keys / 20, count: Keys / 20);
+            Assert.InRange(Member.Backend.QuotaSize, 0, 16_000_000);
+            Compact(mark);
+            mark = Member.Keyspace.Revision;
         }
+    }
 
+    /// <summary>
+    /// The database has 24 MB, a commit adds 8 MB, and each step of the scan reads about 1 MB in 100 ms. The need is then 0.01,
+    /// 0.9 or 2.1 bytes per written byte. Only the last cannot be met in a second.
+    /// </summary>
+    [Theory]
+    [InlineData(2_000_000_000, 1, false)]
+    [InlineData(52_000_000, 7, false)]
+    [InlineData(36_500_000, 10, true)]
+    public void A_slow_scan_holds_writes_back_only_as_far_as_the_room_in_the_quota_demands(long quota, int steps, bool brakes)
+    {
+        CompactionScanner scanner = BeginScan(quota);
+
+        scanner.NoteCommit(400 * ValueSize);
+
+        Assert.Equal((steps, TimeSpan.Zero), (SlowRun(scanner), scanner.DueIn));
+        double roomPerByte = ((double)quota / Member.Backend.QuotaSize) - 1;
+        Assert.Equal(brakes, scanner.Allowance < long.MaxValue);
+        Assert.True(!brakes || Math.Abs(scanner.Allowance - (10_610_000 * roomPerByte)) < 20_000, $"{scanner.Allowance}");
+    }
+
+    [Fact]
+    public void A_disk_that_fills_before_the_quota_holds_writes_back_too()
+    {
+        CompactionScanner scanner = BeginScan(quota: 2_000_000_000);
+        _cluster[0].Disk.Capacity = _cluster[0].Disk.Used + 1_000_000;
+        Member.Options.Disk!.Update(Member.Backend.Size, freePages: 0);
+
+        scanner.NoteCommit(400 * ValueSize);
+        SlowRun(scanner);
+
+        Assert.InRange(scanner.Allowance, 1, 400 * ValueSize);
+    }
+
+    [Fact]
+    public void The_brake_ends_when_the_debt_is_paid_and_steps_between_commits_count_as_payment()
+    {
+        CompactionScanner scanner = BeginScan(quota: 30_000_000);
+        scanner.NoteCommit(130 * ValueSize);
+        Assert.Equal(10, SlowRun(scanner));
+        Assert.NotEqual(long.MaxValue, scanner.Allowance);
+
+        SlowRun(scanner);
         Assert.Equal(long.MaxValue, scanner.Allowance);
 
-        // Steps that were made between commits count as payment.
-        Assert.Equal(1, Run());
-        scanner.NoteCommit(rows: 5, bytes: 5 * ValueSize);
+        scanner = new CompactionScanner(Member.Keyspace, Member.Backend, Member.Options with { Time = _time });
+        Assert.Equal(1, SlowRun(scanner));
+        scanner.NoteCommit(ValueSize);
         Assert.True(scanner.DueIn > TimeSpan.Zero);
-
-        int Run()
-        {
-            long began = time.GetTimestamp();
-            scanner.Run(stepped: () => time.Advance(step));
-            return (int)(time.GetElapsedTime(began) / step);
-        }
     }
 
     /// <summary>The larger writes fill a batch, and the others make it due by its age.</summary>
@@ -158,6 +186,27 @@ public sealed class CompactionPaceTests
         _cluster.Settle();
 
         Assert.InRange(removedBeforeLastEntry, 1, Keys);
+    }
+
+    private CompactionScanner BeginScan(long quota)
+    {
+        Start(options => options);
+        Fill();
+        Fill();
+        Compact(Member.Keyspace.Revision);
+        return new(Member.Keyspace, Member.Backend, Member.Options with { Time = _time, QuotaBackendBytes = quota });
+    }
+
+    /// <summary>Lets each step take 100 ms, and returns their number.</summary>
+    private int SlowRun(CompactionScanner scanner)
+    {
+        int steps = 0;
+        scanner.Run(stepped: () =>
+        {
+            steps++;
+            _time.Advance(TimeSpan.FromMilliseconds(100));
+        });
+        return steps;
     }
 
     private void Start(Func<MemberOptions, MemberOptions> adjust)
