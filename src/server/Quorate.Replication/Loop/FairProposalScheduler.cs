@@ -10,6 +10,11 @@ namespace Quorate.Replication.Loop;
 /// turns in a fixed order (surplus round robin). A flow with little in flight bypasses the window, which is called an express
 /// turn. Only the member loop uses this class. All sizes are in the unit of <see cref="EntryCostEstimator"/>.
 /// </summary>
+/// <remarks>
+/// With turns alone, a caller with many calls in flight would wait for many rounds, and time out in a load that the log can bear.
+/// So the turns get only half of the window, and the other half goes to the oldest waiting proposal. No proposal then waits more
+/// than about twice as long as under the order that is better for it.
+/// </remarks>
 /// <param name="mayPropose">Asked when a proposal has its turn. If it returns false, the proposal is dropped.</param>
 internal sealed class FairProposalScheduler(MemberOptions options, Predicate<PendingProposal> mayPropose)
 {
@@ -30,6 +35,10 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
 
     private readonly Dictionary<(Account?, ProposalQueueClass), CallerProposalQueue> _flows = [];
     private readonly Queue<CallerProposalQueue> _turns = new();
+
+    /// <summary>The waiting proposals in the order of their arrival, among others that have left their flows since.</summary>
+    private readonly Queue<(CallerProposalQueue Flow, long Arrival)> _arrivals = new();
+
     private readonly Queue<Turn> _express = new();
     private readonly Queue<(Turn Turn, long Since)> _underWay = new();
     private readonly ProposalWindow _window = new(() => options.MaxEntryBytes / 4);
@@ -38,7 +47,11 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
     private long _inWindow;
     private long _inExpress;
     private long _lastNumber;
+    private long _lastArrival;
     private bool _wasFull;
+
+    /// <summary>By how much the cost that was proposed in turns exceeds the cost that was proposed by age.</summary>
+    private long _leadOfTurns;
 
     /// <summary>
     /// The proposal whose latency is being measured to adjust the window: its sequence number, the timestamp at which it was
@@ -54,7 +67,7 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
     private (long Number, ulong Index) _doubted;
 
     /// <summary>Whether proposals wait for room in the window.</summary>
-    public bool HasWaiting => _turns.Count > 0;
+    public bool HasWaiting => OldestFlow() is not null;
 
     public bool IsEmpty => !HasWaiting && _express.Count == 0;
 
@@ -73,12 +86,14 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
         }
 
         long cost = flow.CostOf(proposal);
-        if (!flow.IsQueued && flow.UnderWay + cost <= MaxExpressOfFlow && _inExpress + cost <= MaxExpress)
+        if (flow.Waiting.Count == 0 && flow.UnderWay + cost <= MaxExpressOfFlow && _inExpress + cost <= MaxExpress)
         {
             _express.Enqueue(Begin(new Turn(proposal, flow, cost, IsExpress: true)));
             return;
         }
 
+        proposal.Arrival = ++_lastArrival;
+        _arrivals.Enqueue((flow, proposal.Arrival));
         flow.Waiting.Enqueue(proposal);
         if (!flow.IsQueued)
         {
@@ -162,7 +177,7 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
         foreach (((Account?, ProposalQueueClass) key, CallerProposalQueue flow) in _flows)
         {
             flow.RemoveFinished();
-            if (flow is { IsQueued: false, UnderWay: 0 })
+            if (flow is { Waiting.Count: 0, UnderWay: 0 })
             {
                 _flows.Remove(key);
             }
@@ -176,12 +191,47 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
             return express;
         }
 
-        while (_inWindow < Math.Min(_window.Size, Room) && _turns.TryPeek(out CallerProposalQueue? flow))
+        if (OldestFlow() is not { } oldest)
         {
-            Turn? turn = null;
-            if (flow.Spent < Quantum && flow.Waiting.TryDequeue(out PendingProposal? next))
+            return null;
+        }
+
+        if (_inWindow >= Math.Min(_window.Size, Room))
+        {
+            _wasFull |= _inWindow >= _window.Size;
+            return null;
+        }
+
+        bool isByAge = _leadOfTurns > 0;
+        Turn turn = isByAge ? BeginFirstOf(oldest) : NextInRound();
+        _leadOfTurns += isByAge ? -turn.Cost : turn.Cost;
+        return turn;
+    }
+
+    /// <summary>Returns the flow of the oldest waiting proposal, which is first in that flow; null if none waits.</summary>
+    private CallerProposalQueue? OldestFlow()
+    {
+        for (; _arrivals.TryPeek(out (CallerProposalQueue Flow, long Arrival) oldest); _arrivals.Dequeue())
+        {
+            if (oldest.Flow.Waiting.TryPeek(out PendingProposal? first) && first.Arrival == oldest.Arrival)
             {
-                turn = Begin(new Turn(next, flow, flow.CostOf(next), IsExpress: false));
+                return oldest.Flow;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Continues the round robin. Some proposal must be waiting.</summary>
+    private Turn NextInRound()
+    {
+        Turn? turn = null;
+        while (turn is null)
+        {
+            CallerProposalQueue flow = _turns.Peek();
+            if (flow.Spent < Quantum && flow.Waiting.Count > 0)
+            {
+                turn = BeginFirstOf(flow);
                 flow.Spent += turn.Value.Cost;
             }
 
@@ -194,15 +244,15 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
                     Enqueue(flow);
                 }
             }
-
-            if (turn is not null)
-            {
-                return turn;
-            }
         }
 
-        _wasFull |= HasWaiting && _inWindow >= _window.Size;
-        return null;
+        return turn.Value;
+    }
+
+    private Turn BeginFirstOf(CallerProposalQueue flow)
+    {
+        PendingProposal next = flow.Waiting.Dequeue();
+        return Begin(new Turn(next, flow, flow.CostOf(next), IsExpress: false));
     }
 
     private void Enqueue(CallerProposalQueue flow)

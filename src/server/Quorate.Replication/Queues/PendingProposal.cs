@@ -33,6 +33,9 @@ internal sealed class PendingProposal : PendingCall
     /// </summary>
     public long Number { get; set; }
 
+    /// <summary>Its position among the proposals that have had to wait for the window, in the order of their arrival.</summary>
+    public long Arrival { get; set; }
+
     /// <summary>
     /// How long applying the proposal took; null unless it is <see cref="ProposalQueueClass.OpenEnded"/> and applied.
     /// </summary>

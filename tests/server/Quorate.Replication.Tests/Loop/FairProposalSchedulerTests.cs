@@ -19,14 +19,13 @@ public sealed class FairProposalSchedulerTests
 
     /// <summary>Each caller of the crowd puts 200 kB, pauses for some steps, and may come back as a new caller.</summary>
     [Theory]
-    [InlineData(500, 40, false, 1)]
-    [InlineData(500, 40, true, 1)]
-    [InlineData(50_000, 1, false, 1)]
-    [InlineData(50_000, 1, true, 1)]
-    [InlineData(1_000_000, 1, false, 4)]
-    [InlineData(1_000_000, 1, true, 4)]
-    public void A_proposal_waits_for_a_bounded_number_of_rounds_while_callers_come_and_go(int size, int width, bool reconnects,
-        int rounds)
+    [InlineData(500, 40, false)]
+    [InlineData(500, 40, true)]
+    [InlineData(50_000, 1, false)]
+    [InlineData(50_000, 1, true)]
+    [InlineData(1_000_000, 1, false)]
+    [InlineData(1_000_000, 1, true)]
+    public void A_proposal_waits_for_a_bounded_number_of_rounds_while_callers_come_and_go(int size, int width, bool reconnects)
     {
         const int Crowd = 200;
         var random = new Random(1);
@@ -55,9 +54,44 @@ public sealed class FairProposalSchedulerTests
             }
         }
 
-        Assert.InRange(longest, 1, (rounds * Crowd) + width);
-        Assert.InRange(_waiting.Values.Max(arrival => _taken - arrival), 1, (rounds * Crowd) + (2 * width));
+        Assert.InRange(longest, 1, 2 * (Crowd + width));
+        Assert.InRange(_waiting.Values.Max(arrival => _taken - arrival), 1, 2 * (Crowd + width));
         Assert.InRange(served, 5, int.MaxValue);
+    }
+
+    /// <summary>In order of arrival, a put would wait for the other 119.</summary>
+    [Fact]
+    public void No_proposal_waits_more_than_twice_as_long_as_in_order_of_arrival()
+    {
+        foreach (int width in (int[])[100, .. Enumerable.Repeat(2, 10)])
+        {
+            Account caller = _accounts.Create();
+            Enumerable.Range(0, width).ToList().ForEach(_ => Add(caller, 100_000));
+        }
+
+        int longest = 0;
+        for (int step = 0; step < 2000; step++)
+        {
+            foreach ((Account caller, int overtakers) in Step())
+            {
+                longest = Math.Max(longest, overtakers);
+                Add(caller, 100_000);
+            }
+        }
+
+        Assert.InRange(longest, 119, 2 * 120);
+    }
+
+    [Fact]
+    public void A_caller_beside_a_flood_waits_for_one_turn_of_it_and_as_much_again()
+    {
+        Account flood = _accounts.Create(), other = _accounts.Create();
+        Enumerable.Range(0, 500).ToList().ForEach(_ => Add(flood, Quantum));
+        for (int put = 0; put < 20; put++)
+        {
+            Add(other, 100_000);
+            Assert.InRange(Enumerable.Range(0, 100).SelectMany(_ => Step()).First(each => each.Caller == other).Overtakers, 0, 3);
+        }
     }
 
     [Fact]
@@ -78,15 +112,17 @@ public sealed class FairProposalSchedulerTests
     [Fact]
     public void A_caller_pays_for_a_large_proposal_in_its_next_rounds()
     {
-        Account large = _accounts.Create(), small = _accounts.Create();
+        Account old = _accounts.Create(), large = _accounts.Create(), small = _accounts.Create();
+        Enumerable.Range(0, 100).ToList().ForEach(_ => Add(old, Quantum - EntryCostEstimator.PerEntry));
         for (int count = 0; count < 20; count++)
         {
             Add(large, (3 * Quantum) - EntryCostEstimator.PerEntry);
             Add(small, Quantum - EntryCostEstimator.PerEntry);
         }
 
-        Assert.Equal("LsssLsssLsss",
-            string.Concat(Enumerable.Range(0, 12).Select(_ => Step().Single().Caller == large ? 'L' : 's')));
+        // The first caller has the oldest proposals throughout, so the others get only their turns.
+        Assert.Equal("LsssLsssLsss", string.Concat(Enumerable.Range(0, 100).Select(_ => Step().Single().Caller)
+            .Where(caller => caller != old).Take(12).Select(caller => caller == large ? 'L' : 's')));
     }
 
     private void Add(Account caller, int size)
