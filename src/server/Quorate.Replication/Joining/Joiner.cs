@@ -102,7 +102,11 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
             }
         }
 
-        Member member = await Member.StartAsync(factory, identified, cancellation).ConfigureAwait(false);
+        Member member = await Member.StartAsync(factory, created =>
+        {
+            created.WhenReplaced(() => gate.RememberRivalsAsync(created));
+            identified?.Invoke(created);
+        }, cancellation).ConfigureAwait(false);
         _obstacle = member.IsLearner ? "already has data, and serves clients once it has caught up" : _obstacle;
         Supervisor tasks = member.Options.Supervisor;
         Task admitted =

@@ -89,6 +89,20 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
         }
     }
 
+    /// <summary>
+    /// Records the hosts that would keep a start of this member down. It is for a member that ends because a peer has told it of
+    /// a recovery: those hosts may be out of reach again by its next start.
+    /// </summary>
+    public async Task RememberRivalsAsync(Member member)
+    {
+        HostState own = Describe(member.Id, member.Cluster, member.Lineage);
+        EndpointResult<HostState>[] seen = await LookAsync(own, s_timeout, member.Ending).ConfigureAwait(false);
+        if (Decide(own, seen, isColdStart: true) is (RivalDecision.GiveWay, var rival))
+        {
+            Remember(own, rival, seen);
+        }
+    }
+
     private static (RivalDecision, EndpointResult<HostState>) Decide(HostState own, IEnumerable<EndpointResult<HostState>> seen,
         bool isColdStart) =>
         seen.Where(each => each.Answer is not null)
@@ -150,12 +164,15 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
     {
         if (decision == RivalDecision.GiveWay)
         {
-            _rivals.Add(seen.Where(each => each.Answer is { } host && RivalClusterRules.RemainsRival(own, host)
-                && host.ClusterId == rival.Answer!.ClusterId).Prepend(rival));
+            Remember(own, rival, seen);
         }
 
         return StartErrors.TwoClusters(options, $"{own}", $"{rival.Endpoint}", $"{rival.Answer}");
     }
+
+    private void Remember(HostState own, EndpointResult<HostState> rival, IEnumerable<EndpointResult<HostState>> seen) =>
+        _rivals.Add(seen.Where(each => each.Answer is { } host && RivalClusterRules.RemainsRival(own, host)
+            && host.ClusterId == rival.Answer!.ClusterId).Prepend(rival));
 
     /// <summary>
     /// The client URLs of the voters that a forced recovery is about to leave. They are asked besides the hosts of --join, which

@@ -361,6 +361,9 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     internal void BeginServing() => _local.SetReady();
 
+    /// <summary>Sets what runs before the member ends because a recovery has replaced it.</summary>
+    internal void WhenReplaced(Func<Task> action) => _parts.Removal.Replaced = action;
+
     internal void Retire(IReadOnlyList<ClusterMember> remaining) => _parts.Removal.BeginEnd(TimeSpan.Zero, remaining);
 
     internal Task EndAsync(string reason) => _local.Lifetime.EndAsync(reason);

@@ -34,7 +34,6 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
         SyncDirectories(isRestart);
         var snapshots = new SnapshotFiles(_files, options.SnapshotDirectory);
         snapshots.RemoveLeftovers();
-        _forceFlag.BeginStart(isRestart);
         if (isRestart)
         {
             new Fences(options, log).CheckRestart();
@@ -92,6 +91,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
     private BootstrapResult Create(SnapshotFiles snapshots, RemoteCluster cluster, ClusterMember own)
     {
         Backend backend = _database.OpenFirst();
+        _forceFlag.BeginStart(isRestart: false);
         _lineage.Write(cluster.Lineage);
         WriteAheadLog wal = WriteAheadLog.Create(_files, options.LogDirectory,
             new Metadata { NodeID = own.Id, ClusterID = cluster.ClusterId }.ToByteArray(), options.UnsafeNoSync);
@@ -225,6 +225,7 @@ internal sealed class Bootstrap(MemberOptions options, IPeerTransport transport,
             _lineage.Write(Lineage.RestoredElsewhere);
         }
 
+        _forceFlag.BeginStart(isRestart: true);
         bool forces = options is { ForceNewCluster: true, DefersForcing: false };
         if (options.ForceNewCluster)
         {

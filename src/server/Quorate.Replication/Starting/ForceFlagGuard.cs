@@ -20,6 +20,7 @@ internal sealed class ForceFlagGuard(MemberOptions options)
 
     /// <summary>
     /// Arms the flag at a start without it. It also spends a flag that this start will not obey, such as one on a new member.
+    /// The caller must have locked the database, or a stray process could arm the flag of a running member.
     /// </summary>
     public void BeginStart(bool isRestart)
     {
@@ -41,7 +42,7 @@ internal sealed class ForceFlagGuard(MemberOptions options)
             throw new BootstrapException(Refusal)
             {
                 Advice = "remove --force-new-cluster from the flags, the environment or the configuration file, and start this "
-                    + "member again. Nothing was changed. Forcing would drop the other members, and the writes that only they "
+                    + "member again. Its data is unchanged. Forcing would drop the other members, and the writes that only they "
                     + $"have. To do that on purpose, delete {_spent.Path}, and start with the flag",
             };
         }

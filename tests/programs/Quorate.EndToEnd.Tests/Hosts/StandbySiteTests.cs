@@ -23,7 +23,8 @@ public sealed class StandbySiteTests : IAsyncLifetime
     private static string Empty => ManualShell.Blocks(Page, "4. Add the other two", "package")[0];
 
     private static string[] GoEtcdctl =>
-        [Comparison.GoEtcdctl, $"--endpoints={Endpoints}", "--cacert=app/ca.crt", "--cert=app/client.crt", "--key=app/client.key"];
+        [Comparison.GoEtcdctl, $"--endpoints={Endpoints}", "--cacert=app/ca.crt", "--cert=app/client.crt",
+            "--key=app/client.key"];
 
     public async ValueTask InitializeAsync() => _bed = await TestBed.CreateAsync();
 

@@ -307,6 +307,30 @@ public sealed class RefusedMemberTests
     }
 
     /// <summary>Lets the first of three members run as a recovery while the others are down, and then stops it too.</summary>
+    /// <summary>The old members run throughout, and learn of the recovery through their peer connections.</summary>
+    [Fact]
+    public void Members_that_a_recovery_has_replaced_stay_down_while_it_is_silent()
+    {
+        _joining.Bootstrap(_cluster.Machines);
+        VirtualMember recovered = _cluster[2];
+        recovered.Stop();
+        _cluster.Machines[..2].ForEach(machine => machine.Stop());
+        recovered.Adjust = options => options with { ForceNewCluster = true };
+        _joining.Join(recovered);
+        recovered.Stop();
+        recovered.Adjust = options => options;
+        Task<Member>[] old = [.. _cluster.Machines[..2].Select(machine => _joining.Start(machine))];
+        _cluster.Until(() => old.All(start => start.IsCompletedSuccessfully && start.Result.IsReady));
+
+        recovered.Start();
+        _cluster.Until(() => recovered.Running.IsReady);
+        _cluster.Machines[..2].ForEach(machine => machine.Running.ReportRemoved());
+        _cluster.Until(() => _cluster.Machines[..2].All(machine => machine.Running.WasRemoved));
+        _cluster.Machines.ForEach(machine => machine.Crash());
+
+        _cluster.Machines[..2].ForEach(_joining.AssertRefused);
+    }
+
     private void RecoverBesideGo()
     {
         _joining.Bootstrap(_cluster.Machines);

@@ -2,6 +2,7 @@ using Quorate.Replication.Starting;
 using Quorate.Replication.Tests.Joining;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
+using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Tests.Members;
 
@@ -107,6 +108,21 @@ public sealed class ForgottenForceFlagTests
             Assert.Equal((1, "kept"), (First.Running.Cluster.Members.Count, _cluster.Get(First, "key")));
             First.Crash();
         }
+    }
+
+    [Fact]
+    public void A_start_without_the_flag_that_cannot_open_the_data_does_not_arm_it()
+    {
+        Restart(forces: true);
+        Grow();
+        IFileSystem files = First.Running.Options.Files;
+        string log = First.Running.Options.LogDirectory;
+        First.Stop();
+        files.Move(log, $"{log}.away");
+        Assert.Throws<BootstrapException>(() => Restart(forces: false));
+        files.Move($"{log}.away", log);
+
+        Assert.Equal(ForceFlagGuard.Refusal, Assert.Throws<BootstrapException>(() => Restart(forces: true)).Message);
     }
 
     private void Restart(bool forces)

@@ -48,6 +48,9 @@ internal sealed class RemovalCheck(MemberContext local)
     /// <summary>Whether a forced recovery has removed this member. The recovered cluster does not need its vote then.</summary>
     public bool IsReplaced { get; private set; }
 
+    /// <summary>Runs before a replaced member ends, when it no longer serves clients.</summary>
+    public Func<Task>? Replaced { get; set; }
+
     /// <summary>
     /// Whether this member has --voters and was replaced by a successor. Its data may then be deleted: a majority of the
     /// remaining voters has applied the removal, and therefore has every entry that this member has helped to commit.
@@ -125,6 +128,11 @@ internal sealed class RemovalCheck(MemberContext local)
             Task lingering = _time.PauseAsync(linger, local.Ending);
             bool isKnown = await WaitUntilKnownAsync(lingering, remaining ?? local.Cluster.Sorted).ConfigureAwait(false);
             await lingering.ConfigureAwait(false);
+            if (IsReplaced && Replaced is { } replaced)
+            {
+                await replaced().ConfigureAwait(false);
+            }
+
             if (_newest.FirstOrDefault(each => each.IsAtAnyOf(local.Options.PeerUrls)) is { } successor
                 && local is { Options.UsesJoin: true, IsRestart: true, IsReady: false })
             {
