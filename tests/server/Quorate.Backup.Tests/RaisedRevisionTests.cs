@@ -43,6 +43,22 @@ public sealed class RaisedRevisionTests
         RaisedRevision.Above(900_000, s_today, s_today) + 6_000_000,
         RaisedRevision.Above(5, s_today.AddYears(-1), s_today.AddMinutes(1)));
 
+    [Fact]
+    public void A_return_to_the_first_source_overtakes_a_restore_of_a_restored_cluster()
+    {
+        long first = RaisedRevision.Above(5, s_today, s_today.AddMinutes(1));
+        long second = RaisedRevision.Above(first + 1000, s_today.AddMinutes(2), s_today.AddMinutes(3));
+
+        Assert.Equal((first + 12_000_000, first + 18_000_000), (second, RaisedRevision.Above(5, s_today, s_today.AddMinutes(4))));
+    }
+
+    [Theory]
+    [InlineData(1970)]
+    [InlineData(2060)]
+    public void The_time_of_the_source_stands_in_for_a_wrong_clock(int now) =>
+        Assert.InRange(RaisedRevision.Above(5, s_today, s_today.AddYears(now - 2030)),
+            RaisedRevision.Above(5, s_today.AddDays(-1), s_today), Limit);
+
     [Theory]
     [InlineData(1970, 2030)]
     [InlineData(2030, 1970)]

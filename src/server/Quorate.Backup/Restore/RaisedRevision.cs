@@ -6,10 +6,10 @@ namespace Quorate.Backup.Restore;
 /// </summary>
 /// <remarks>
 /// The source does not know which clusters were made from it before, so the result grows with the clock, faster than a cluster
-/// writes. It is the higher of two counts at that rate, plus a margin. One begins at a fixed date, so it orders clusters from
-/// different sources. The other begins at the source's last revision and time. It takes over if an earlier margin has put the
-/// source ahead of the first count, or if the clock is wrong. Neither adds time that an earlier restore has added already, so
-/// revisions stay below 10^14, which is all that Lua's JSON keeps exactly.
+/// writes. It counts at that rate from a fixed date, which also orders clusters from different sources, and adds a margin. No
+/// restore adds time that an earlier one has added already, so revisions stay below 10^14, which is all that Lua's JSON keeps
+/// exactly. If the source is ahead of that count, or the clock is evidently wrong, the margin goes on top of a second count,
+/// which begins at the source's last revision and time.
 /// </remarks>
 internal static class RaisedRevision
 {
@@ -30,11 +30,17 @@ internal static class RaisedRevision
     /// <param name="written">When the source was last written.</param>
     public static long Above(long last, DateTimeOffset written, DateTimeOffset now)
     {
-        long sinceDate = now < s_lastDate ? Count(now - s_firstDate) : 0;
-        long sinceSource = last + Count(now - written);
+        long sinceDate = Math.Max(SinceDate(now), SinceDate(written)), sinceSource = last + Count(now - written);
+        if (now > written && SinceDate(now) > 0 && sinceSource < sinceDate + Margin)
+        {
+            return sinceDate + Margin;
+        }
+
         long least = Math.Max(sinceDate, last);
         return Math.Clamp(sinceSource, least, least + Count(s_longestLead)) + Margin;
     }
+
+    private static long SinceDate(DateTimeOffset time) => time > s_firstDate && time < s_lastDate ? Count(time - s_firstDate) : 0;
 
     private static long Count(TimeSpan time) => (long)time.TotalMilliseconds * PerMillisecond;
 }
