@@ -52,6 +52,9 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
         }
     }
 
+    /// <summary>Whether the plan writes a key that has a lease before or afterwards.</summary>
+    public bool HasLeases => _keptLeases + _lostLeases + _deletedWithLease + (newLeaseTtl is null ? 0 : _replacedLeases) > 0;
+
     public void ShowPlanned(UndoStep step)
     {
         _planned[(int)step.Action]++;
@@ -221,6 +224,8 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
             UndoAction.Delete => $"delete  {key}  {ValueText.Of(step.Now!.Value)}{Leases(step)}",
             UndoAction.SkipChanged => $"skip    {key}  it was changed later",
             UndoAction.SkipLeaseEnded => $"skip    {key}  its {LeaseName(step.Then!.Lease)} has ended",
+            UndoAction.SkipLeased when step is { Now: null, HasLeaseEnded: false } =>
+                $"skip    {key}  it was a place in the queue of a lock or an election",
             UndoAction.SkipLeased =>
                 $"skip    {key}  it has a lease in the {(step.Now is { Lease: not 0 } ? "cluster" : "file")}",
             UndoAction.SkipDenied =>

@@ -123,7 +123,7 @@ internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, Le
         // any time.
         long before = (await live.ReadHeadAsync(cancellation).ConfigureAwait(false)).Revision;
         Output.Say($"Writing. If this is interrupted, the first command continues, and the second one goes back:\n"
-            + $"{repeat}\n{_commands.Reverse(live.Prefix, before, 0)}");
+            + $"{repeat}\n{_commands.Reverse(live.Prefix, before, 0, Output.HasLeases)}");
         bool isFinished = false;
         try
         {
@@ -144,7 +144,7 @@ internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, Le
         if (Output.Written > 0)
         {
             Output.Say($"To undo this {kind.Command}, as long as revision {before} is not compacted:\n"
-                + _commands.Reverse(live.Prefix, before, writer.LastRevision));
+                + _commands.Reverse(live.Prefix, before, writer.LastRevision, Output.HasLeases));
         }
     }
 }

@@ -26,10 +26,12 @@ internal sealed class SuggestedCommands(PrefixCommandContext context)
     /// Returns an "undo" command line that puts a prefix back to a revision. Unless <c>until</c> is 0, it undoes only the changes
     /// up to and including that revision.
     /// </summary>
-    public string Reverse(ByteString prefix, long revision, long until) => Format("undo",
+    /// <param name="hasLeases">Whether the changes involve keys with leases, which an undo would skip by default.</param>
+    public string Reverse(ByteString prefix, long revision, long until, bool hasLeases) => Format("undo",
     [
         .. Given(ConnectionFlags.Define()), .. (string[])(prefix.IsEmpty ? ["--all-keys"] : []), $"--revision={revision}",
         .. (string[])(until == 0 ? [] : [$"--until-revision={until}"]),
+        .. (string[])(hasLeases ? ["--leased-keys=overwrite"] : []),
     ], prefix.IsEmpty ? [] : [GoText.FromBytes(prefix.Span)]);
 
     /// <summary>

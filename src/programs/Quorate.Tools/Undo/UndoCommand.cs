@@ -22,7 +22,7 @@ internal sealed class UndoCommand(PrefixCommandContext context)
         "What to do with keys whose lease has since expired or been revoked: skip (do not restore them), permanent "
         + "(restore them without a lease), or a TTL such as 10m (restore them with a new lease)");
     private static readonly Flag<bool> s_overwritesLeased = Flag.Text("leased-keys", "skip",
-        "What to do with keys that have a lease now, such as locks that are held: skip (neither change nor delete them), or "
+        "What to do with keys that have a lease now, such as locks that are held, and with released locks: skip them, or "
         + "overwrite (revert them like other keys)")
         .Suggest("skip", "overwrite").Where(text => text is "skip" or "overwrite", "must be skip or overwrite")
         .Select(text => text == "overwrite");

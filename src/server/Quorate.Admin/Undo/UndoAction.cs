@@ -19,6 +19,6 @@ internal enum UndoAction
     /// <summary>Skipped: the user may not write the key, or another key of its lease.</summary>
     SkipDenied,
 
-    /// <summary>Skipped: the key has a lease in the cluster, or in the file of an import.</summary>
+    /// <summary>Skipped: the key has a lease in the cluster or in the file of an import, or it is a released lock.</summary>
     SkipLeased,
 }

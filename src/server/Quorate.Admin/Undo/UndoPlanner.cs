@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Text;
 using Google.Protobuf;
 using Quorate.Protocol.KeyValues;
 
@@ -75,12 +76,20 @@ internal sealed class UndoPlanner(LivePrefixClient live, UndoTargetState target)
         {
             _ when isChangedLater => UndoAction.SkipChanged,
             ({ Lease: not 0 }, _) when !target.OverwritesLeasedKeys => UndoAction.SkipLeased,
+            (null, _) when !hasEnded && IsOfLock(then!) && !target.OverwritesLeasedKeys => UndoAction.SkipLeased,
             _ when hasEnded && !target.WritesWithoutTheirLease => UndoAction.SkipLeaseEnded,
             (null, _) => UndoAction.Create,
             (_, null) => UndoAction.Delete,
             _ => UndoAction.Update,
         }, now, then, hasEnded);
     }
+
+    /// <summary>
+    /// The keys of locks and elections are named after their lease. If a released one came back, others would wait for a holder
+    /// who does not know of it.
+    /// </summary>
+    private static bool IsOfLock(KeyValue pair) =>
+        pair.Lease != 0 && pair.Key.Span.EndsWith(Encoding.ASCII.GetBytes($"/{pair.Lease:x}"));
 
     private async ValueTask<bool> IsAliveAsync(long lease, CancellationToken cancellation)
     {

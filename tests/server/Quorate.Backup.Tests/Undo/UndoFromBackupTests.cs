@@ -34,7 +34,7 @@ public sealed class UndoFromBackupTests : IDisposable
         string output = await etcd.OutputAsync("undo", "/p/", From, "--revision=4", "--until-revision=5", "--yes");
         Assert.Equal("/p/a=1@7 /p/b=later /p/c=later /q=3", await etcd.StateAsync());
         Assert.Contains("--history=history-0001", UndoCluster.CommandsIn(output)[0]);
-        await etcd.OutputAsync([.. UndoCluster.CommandsIn(output)[^1], "--yes", "--leased-keys=overwrite"]);
+        await etcd.OutputAsync([.. UndoCluster.CommandsIn(output)[^1], "--yes"]);
         Assert.Equal("/p/b=later /p/c=later /q=3", await etcd.StateAsync());
     }
 

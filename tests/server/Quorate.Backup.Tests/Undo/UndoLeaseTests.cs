@@ -72,6 +72,20 @@ public sealed class UndoLeaseTests
     }
 
     [Fact]
+    public async Task Undo_brings_back_a_registration_but_no_released_lock()
+    {
+        await using UndoCluster etcd = await UndoCluster.StartAsync();
+        await etcd.Client.GrantLeaseAsync(s_hour, 0xab);
+        await etcd.Client.PutAsync("/p/lock/ab", "", lease: 0xab);
+        await etcd.Client.PutAsync("/p/service", "up", lease: 0xab);
+        await etcd.Client.DeleteAsync("/p/lock/ab");
+        await etcd.Client.DeleteAsync("/p/service");
+
+        Assert.Contains("skip    \"/p/lock/ab\"  it was a place", await etcd.OutputAsync("undo", "/p/", "--revision=3", "--yes"));
+        Assert.Equal("/p/service=up@171", await etcd.StateAsync());
+    }
+
+    [Fact]
     public async Task Undo_reports_the_leased_keys_that_it_will_delete_or_detach_from_their_lease()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
