@@ -56,6 +56,22 @@ public sealed class RenewalStreamTests
         await crowd.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
     }
 
+    [Fact]
+    public async Task A_silent_stream_is_ended_although_its_client_gave_up_earlier()
+    {
+        await using FakeServer member = await FakeServer.StartAsync(new SilentLease(5));
+        await using EtcdClient client = Patient.Client(member.Endpoint);
+        var ended = new TaskCompletionSource();
+        var renewals = new RenewalStream(client, [], Supervisor.Default, _ => ended.TrySetResult());
+        using var stop = new CancellationTokenSource();
+        Task renewal = renewals.RenewAsync(5, stop.Token);
+
+        await stop.CancelAsync();
+
+        await Assert.ThrowsAnyAsync<OperationCanceledException>(() => renewal);
+        await ended.Task.WaitAsync(TimeSpan.FromSeconds(50), TestContext.Current.CancellationToken);
+    }
+
     [Theory]
     [InlineData(StatusCode.Unavailable, "etcdserver: no leader")]
     [InlineData(StatusCode.Unknown, "not a primary lessor")]

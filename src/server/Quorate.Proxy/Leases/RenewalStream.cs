@@ -96,7 +96,11 @@ internal sealed class RenewalStream(EtcdClient client, Metadata headers, Supervi
         }
 
         await (isSender ? SendAsync(id, answer) : Task.CompletedTask).ConfigureAwait(false);
-        return await ReceiveAsync(answer, cancellation).ConfigureAwait(false);
+
+        // The wait continues if the caller gives up. Otherwise a client that repeats its renewals sooner than the timeout would
+        // keep the stream at a silent member.
+        return await ReceiveAsync(answer, isSender ? CancellationToken.None : cancellation).WaitAsync(cancellation)
+            .ConfigureAwait(false);
     }
 
     private async Task<LeaseKeepAliveResponse> ReceiveAsync(TaskCompletionSource<LeaseKeepAliveResponse> answer,
