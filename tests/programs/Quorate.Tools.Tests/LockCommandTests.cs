@@ -27,7 +27,8 @@ public sealed class LockCommandTests
             ? ["cmd", "/c", "if not %ETCD_LOCK_KEY%-%ETCD_LOCK_REV%==door/ff-9 exit 1"]
             : ["sh", "-c", "test $ETCD_LOCK_KEY,$ETCD_LOCK_REV = door/ff,9"];
         string[] words = [$"--endpoints={server.Endpoint}", "lock", "door", "--", .. command];
-        int code = await CtlProgram.RunAsync(words, InProcessEtcdctl.WithPatience(words)).WaitAsync(TimeSpan.FromSeconds(60));
+        int code = await CtlProgram.RunAsync(words, InProcessEtcdctl.WithPatience(words, ("ETCD_LOCK_REV", "1")))
+            .WaitAsync(TimeSpan.FromSeconds(60));
         Assert.Equal((0, 0, "door/ff"), (code, locks.Calls, keys.Deleted));
         Assert.Equal(["door/ff", "door/ff"], keys.Transactions.Select(put => Assert.Single(put.Compare).Key.ToStringUtf8()));
     }

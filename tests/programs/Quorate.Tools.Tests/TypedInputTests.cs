@@ -25,7 +25,7 @@ public sealed class TypedInputTests : IAsyncLifetime
     [InlineData("put #k #fff #white", "put|#k|#fff")]
     [InlineData("put --lease 0 k #", "put|k|#")]
     [InlineData("# a remark\ndel k # it is old", "del|k|")]
-    [InlineData("del #a #z --range", "del|#a|#z")]
+    [InlineData("del #a #obsolete", "del|#a|")]
     [InlineData("del ! \"#\" --range", "del|!|#")]
     public async Task A_request_keeps_its_words_whole(string line, string expected)
     {
@@ -46,7 +46,9 @@ public sealed class TypedInputTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData("\nput /config \"{\"a\": 1}\"\n\n\n", "put takes at most two arguments")]
+    [InlineData("\nput /config \"{\"a\": 1}\"\n\n\n", "text follows a closing quotation mark")]
+    [InlineData("\ndel \"/app\"/tmp\n\n\n", "text follows a closing quotation mark")]
+    [InlineData("\nput '/app'/k\n\n\n", "text follows a closing quotation mark")]
     [InlineData("\nput k # v\n\n\n", "put takes at most two arguments")]
     [InlineData("\nget a b c\n\n\n", "get takes at most two arguments")]
     [InlineData("\nput k 'tis\n\n\n", "a quotation mark is not closed")]
@@ -59,6 +61,19 @@ public sealed class TypedInputTests : IAsyncLifetime
         (int code, string output, string error) = await RunAsync("txn", input);
         Assert.Contains(reason, error);
         Assert.Equal((3, "", 0), (code, output, _etcd.Transactions.Count));
+    }
+
+    [Theory]
+    [InlineData("put k hello world")]
+    [InlineData("get a b c")]
+    [InlineData("watch a b c")]
+    [InlineData("role grant-permission r read /a /m /z")]
+    [InlineData("role revoke-permission r /a /m /z")]
+    public async Task A_surplus_argument_is_refused(string line)
+    {
+        (int code, string output, string error) = await RunAsync(line, "");
+        Assert.Contains("one argument too many", error);
+        Assert.Equal((128, ""), (code, output));
     }
 
     [Fact]

@@ -418,6 +418,7 @@ internal static class AuthCommands
             throw CommandException.BadArguments("--from-key and --prefix flags are mutually exclusive");
         }
 
+        KeyCommands.RefuseSurplus(context.Arguments, place + 2);
         string? end = context.Arguments.Count > place + 1 ? context.Arguments[place + 1] : null;
         if (end is not null && (prefix || fromKey))
         {

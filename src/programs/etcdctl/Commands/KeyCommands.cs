@@ -75,6 +75,16 @@ internal static class KeyCommands
             s_fromKey.WithHelp("Delete the given key and all keys after it, in byte order"), s_range,
             s_prevKv.WithHelp("Also print the deleted keys with their values"));
 
+    /// <summary>Throws where etcd would drop arguments. It quotes none, because they may be parts of a secret.</summary>
+    public static void RefuseSurplus(IReadOnlyList<string> arguments, int most,
+        string advice = "give one key, or the key and the end of a range")
+    {
+        if (arguments.Count > most)
+        {
+            throw CommandException.BadArguments($"there is at least one argument too many: {advice}");
+        }
+    }
+
     public static RangeRequest GetRequest(FlagSet flags, IReadOnlyList<string> arguments)
     {
         if (arguments.Count == 0)
@@ -82,6 +92,7 @@ internal static class KeyCommands
             throw CommandException.BadArguments("get command needs one argument as key and an optional argument as range_end");
         }
 
+        RefuseSurplus(arguments, 2);
         bool prefix = flags.Get(s_prefix), fromKey = flags.Get(s_fromKey);
         RequireOneOf(prefix, fromKey);
         if (flags.Get(s_keysOnly) && flags.Get(s_countOnly))
@@ -148,6 +159,7 @@ internal static class KeyCommands
             throw CommandException.BadArguments("put command needs only 1 argument when 'ignore-value' is set");
         }
 
+        RefuseSurplus(arguments, 2, "quote a value that has spaces");
         if (!GoText.TryHexInt64(flags.Get(s_lease), out long lease, out string error))
         {
             throw CommandException.BadArguments($"bad lease ID ({error}), expecting ID in Hex");

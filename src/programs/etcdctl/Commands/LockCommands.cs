@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Google.Protobuf;
 using Quorate.Client;
 using Quorate.Client.Leasing;
@@ -207,12 +208,15 @@ internal static class LockCommands
 
     private static async Task<int> ExecuteAsync(CtlContext context, HeldLockOrLeadership held, CancellationToken stop)
     {
-        // Do not override variables that the user has set.
-        Dictionary<string, string> variables = new Dictionary<string, string>
+        // These replace the variables of an outer lock, whose revision is no fencing token for this one.
+        var variables = new Dictionary<string, string>
         {
             ["ETCD_LOCK_KEY"] = GoText.FromBytes(held.Key.Span),
             ["ETCD_LOCK_REV"] = $"{held.Revision}",
-        }.Where(variable => context.Variable(variable.Key).Length == 0).ToDictionary();
+        };
+
+        // Like the stop signals, a hangup must not end this process alone, or the command would outlive the lock.
+        using PosixSignalRegistration hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true);
 
         // With --kill-on-loss, a lease that cannot be renewed counts as lost a fifth of its TTL before it can expire. The child
         // gets at most half of that time to react to SIGTERM, so that it is killed before the lease expires.

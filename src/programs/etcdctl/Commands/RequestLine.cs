@@ -17,18 +17,26 @@ internal static partial class RequestLine
 
     /// <summary>Returns the words without their quotes.</summary>
     /// <param name="beginsComment">
-    /// Is asked about each unquoted word that begins with #, and also gets the words before it. True ends the line there.
+    /// Is asked about each unquoted word that begins with #, and gets the words before it. True ends the line there.
     /// </param>
-    /// <exception cref="CommandException">A quoted word is malformed or not closed.</exception>
-    public static List<string> Words(string line, Func<List<string>, string, bool>? beginsComment = null)
+    /// <exception cref="CommandException">A quoted word is malformed, not closed, or runs into other text.</exception>
+    public static List<string> Words(string line, Predicate<List<string>>? beginsComment = null)
     {
         var words = new List<string>();
         for (Match match = Word.Match(line); match.Success; match = match.NextMatch())
         {
             string word = match.Value;
-            if (word[0] == '#' && beginsComment?.Invoke(words, word) == true)
+            if (word[0] == '#' && beginsComment?.Invoke(words) == true)
             {
                 break;
+            }
+
+            // A shell would join these parts. As two words, "/app"/tmp would be a range.
+            if (word is ['"' or '\'', _, ..]
+                && line.AsSpan(match.Index + match.Length) is [not (' ' or '\t' or '\f' or '\r'), ..])
+            {
+                throw new CommandException(ExitCodes.InvalidInput,
+                    $"text follows a closing quotation mark: {line} (quote the whole word, and escape the quotes within it)");
             }
 
             words.Add(word switch

@@ -159,6 +159,7 @@ internal static class WatchCommand
                 throw CommandException.BadArguments("bad number of arguments");
             }
 
+            KeyCommands.RefuseSurplus(before, 2);
             key = before[0];
             end = before.Length == 2 ? before[1] : "";
         }
