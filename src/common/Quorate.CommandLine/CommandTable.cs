@@ -1,3 +1,5 @@
+using Quorate.Diagnostics.Text;
+
 namespace Quorate.CommandLine;
 
 /// <summary>The commands of a program. It finds the command for a command line by the rules of Go's tools (spec 07 §1).</summary>
@@ -136,26 +138,7 @@ public sealed class CommandTable<T>(string program, string description, IReadOnl
     private string Suggestions(IReadOnlyList<string> path, string word)
     {
         string[] alike = [.. Under(path).Select(command => command.Words[path.Count]).Distinct().Order(StringComparer.Ordinal)
-            .Where(name => Distance(word, name) <= 2 || name.StartsWith(word, StringComparison.OrdinalIgnoreCase))];
+            .Where(name => EditDistance.Between(word, name) <= 2 || name.StartsWith(word, StringComparison.OrdinalIgnoreCase))];
         return alike.Length == 0 ? "" : "\n\nDid you mean this?\n" + string.Concat(alike.Select(name => $"\t{name}\n"));
-    }
-
-    /// <summary>The Levenshtein distance: the number of letters to insert, delete or replace.</summary>
-    private static int Distance(string from, string to)
-    {
-        int[] row = [.. Enumerable.Range(0, to.Length + 1)];
-        for (int i = 1; i <= from.Length; i++)
-        {
-            int diagonal = row[0];
-            row[0] = i;
-            for (int j = 1; j <= to.Length; j++)
-            {
-                int kept = diagonal + (char.ToLowerInvariant(from[i - 1]) == char.ToLowerInvariant(to[j - 1]) ? 0 : 1);
-                diagonal = row[j];
-                row[j] = Math.Min(kept, Math.Min(row[j], row[j - 1]) + 1);
-            }
-        }
-
-        return row[to.Length];
     }
 }

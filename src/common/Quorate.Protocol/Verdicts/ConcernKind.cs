@@ -85,8 +85,8 @@ public enum ConcernKind
     SecretMismatch,
 
     /// <summary>
-    /// A cluster with a secret still accepts plain HTTP, or has authentication disabled. Or a member uses TLS for clients, but
-    /// --join has chosen a peer URL without it.
+    /// A cluster with a secret still accepts plain HTTP, or has authentication disabled. Or a port of a member admits anybody,
+    /// although its TLS settings suggest otherwise.
     /// </summary>
     Unprotected,
 

@@ -258,8 +258,13 @@ export function stream(path, request, { onMessage, onEnd }) {
   // A script cannot set the headers of a WebSocket, so the token is sent as a subprotocol.
   const socket = new WebSocket(host.replace(/^http/, 'ws') + path, session.token ? ['Bearer', session.token] : []);
   let isClosed = false;
-  let reason = 'the connection ended';
-  socket.onopen = () => socket.send(JSON.stringify(request));
+  // Browsers do not tell why a handshake has failed.
+  const origin = `${location.protocol}//${location.hostname}:${location.port || (location.protocol === 'https:' ? 443 : 80)}`;
+  let reason = `no connection (behind a proxy that changes the Host header, the member needs --cors=${origin})`;
+  socket.onopen = () => {
+    reason = 'the connection ended';
+    socket.send(JSON.stringify(request));
+  };
   socket.onmessage = ({ data }) => {
     const answer = JSON.parse(data);
     if (answer.error) {

@@ -4,6 +4,7 @@ using System.Security.Authentication;
 using Quorate.CommandLine;
 using Quorate.Http.Http2;
 using Quorate.Http.Tls;
+using Quorate.Proxy.Commands;
 using Quorate.Server.Hosting;
 using Quorate.Server.Logging;
 using Quorate.Server.Security;
@@ -16,10 +17,10 @@ namespace Quorate.Proxy.Hosting;
 internal sealed record ListenerSettings(IReadOnlyList<EtcdUrl> Urls, IReadOnlyList<EtcdUrl> MetricsUrls, TlsFiles Tls,
     Http2Limits Limits)
 {
-    public static ListenerSettings From(ListenOptions options, string trustedCaFile, EtcdLog log)
+    public static ListenerSettings From(ListenOptions options, DiscoveryOptions discovery, EtcdLog log)
     {
         string address = options.Address, metrics = options.MetricsUrl;
-        TlsFiles tls = Files(options, trustedCaFile, log);
+        TlsFiles tls = Files(options, discovery.TrustedCaFile, log);
         string url = $"{(tls.IsConfigured ? "https" : "http")}://{address}";
         foreach (string each in (string[])[url, .. metrics.Length > 0 ? [metrics] : Array.Empty<string>()])
         {
@@ -34,6 +35,13 @@ internal sealed record ListenerSettings(IReadOnlyList<EtcdUrl> Urls, IReadOnlyLi
         {
             throw new CommandException(ExitCodes.Error,
                 "--client-crl-file would keep nobody out, because its port demands no certificates; add --trusted-ca-file");
+        }
+
+        // With discovery, the CA may be meant only for the members.
+        if (tls.DemandsCertificate && !tls.IsConfigured && (discovery.Domain.Length == 0 || tls.CrlFile.Length > 0))
+        {
+            throw new CommandException(ExitCodes.Error,
+                "--trusted-ca-file would keep nobody out, because its port has no TLS; add --cert-file and --key-file");
         }
 
         if (tls.IsConfigured)

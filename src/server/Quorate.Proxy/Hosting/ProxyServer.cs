@@ -85,7 +85,7 @@ internal sealed class ProxyServer : IAsyncDisposable
 
     public static async Task<ProxyServer> StartAsync(GrpcProxyOptions options, EtcdLog log, CancellationToken cancellation)
     {
-        ListenerSettings clients = ListenerSettings.From(options.Listen, options.Discovery.TrustedCaFile, log);
+        ListenerSettings clients = ListenerSettings.From(options.Listen, options.Discovery, log);
         using var sockets = new BoundSockets(reusesPort: false);
         try
         {

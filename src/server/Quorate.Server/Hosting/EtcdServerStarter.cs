@@ -224,6 +224,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
             lines.TryStore("failed to record whether this member has a cluster secret", guard.Record);
             lines.TryStore("failed to store the address of this member", () => _chosen?.Write(settings.Record));
             member.Findings.Report("peer port", new PlainPeerPortGuard(flags, options.PeerListenUrls).FindConcerns(member.Id));
+            member.Findings.Report("plain ports", PlainPortCheck.FindConcerns(options, member.Id));
             await server.ServeAsync(listeners, peers, tls, operations, transport, cancellation).ConfigureAwait(false);
             if (joiner is not null && _isEmbedded)
             {

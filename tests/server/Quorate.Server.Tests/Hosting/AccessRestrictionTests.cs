@@ -35,6 +35,10 @@ public sealed class AccessRestrictionTests : IDisposable
     [InlineData($"{Peers}:\n  peer-cert-allowed-hostname: a", 2, $"{Peers}: allowed-hostname")]
     [InlineData($"{Clients}:\n  tls-min-version: TLS1.3", 2, "tls-min-version")]
     [InlineData($"name: a\n---\n{Clients}:\n  client-cert-auth: true", 4, $"{Clients}: client-cert-auth")]
+    [InlineData($"{Clients}:\n  client-cert-auht: true", 2, $"{Clients}: client-cert-auth")]
+    [InlineData($"{Clients}:\n  ca-file: ca", 2, $"{Clients}: trusted-ca-file")]
+    [InlineData($"{Peers}:\n  trusted-ca: ca", 2, $"{Peers}: trusted-ca-file")]
+    [InlineData($"{Clients}:\n  trusted-ca-file: ca\n  crl: a", 3, $"{Clients}: crl-file")]
     [InlineData("host_whitelist: a", 1, "host-whitelist")]
     [InlineData("join: a\ncert-file: a.crt", 2, $"{Clients}: cert-file")]
     public void A_misplaced_restriction_prevents_the_start(string text, int line, string key)
@@ -67,6 +71,7 @@ public sealed class AccessRestrictionTests : IDisposable
     [InlineData($"{Clients}: {{trusted-ca-file: ca}}\nclient-cert-auth: true", "ETCD_TRUSTED_CA_FILE=other")]
     [InlineData("cluster-secret: s\ntrusted-ca-file: ca", "--peer-client-cert-auth")]
     [InlineData("client-cert-auth: no\ntrusted-ca-file:\nallowed-cn: []\ncors: ''", "ETCD_PEER_CLIENT_CERT_AUTH=false")]
+    [InlineData("client-cert-file: a.crt\ncore: a\nca-file: ''", "--name=a")]
     [InlineData("cert-file: a.crt", "ETCD_TRUSTED_CA_FILE=")]
     [InlineData("host_whitelist: '*'", "--cors=http://a:80")]
     [InlineData($"shared: &tls {{trusted-ca-file: ca}}\n{Peers}: *tls", "--tls-min-version=TLS1.2")]
@@ -86,6 +91,24 @@ public sealed class AccessRestrictionTests : IDisposable
 
         Assert.EndsWith($"demands no certificates; add {demand}", Assert.Throws<OptionsException>(() => Validate(check)).Message);
         Validate(check, $"{demand}=ca");
+    }
+
+    [Theory]
+    [InlineData("client", "--trusted-ca-file=ca", "--client-crl-file=a")]
+    [InlineData("peer", "--peer-trusted-ca-file=ca", "--peer-crl-file=a")]
+    public void A_port_without_TLS_that_is_to_demand_certificates_is_a_concern_and_takes_no_revocation_list(string port,
+        string demand, string list)
+    {
+        EtcdOptions Options(string url, params string[] flags) => EtcdOptions.FromCommandLine(
+            [$"--listen-{port}-urls={url}", "--advertise-client-urls=http://a:1", .. flags], new Dictionary<string, string>());
+
+        Assert.Contains($"its {port} URLs use http",
+            Assert.Single(PlainPortCheck.FindConcerns(Options("http://0.0.0.0:1", demand), 1)).Text);
+        Assert.Empty(PlainPortCheck.FindConcerns(Options("http://127.0.0.1:1", demand), 1));
+        Assert.Empty(PlainPortCheck.FindConcerns(Options("https://0.0.0.0:1", demand), 1));
+        Assert.Empty(PlainPortCheck.FindConcerns(Options("http://0.0.0.0:1"), 1));
+        Assert.Contains("its port has no TLS",
+            Assert.Throws<OptionsException>(() => Options("http://0.0.0.0:1", demand, list).Validate()).Message);
     }
 
     private static string Advice(string key) =>

@@ -56,7 +56,7 @@ public sealed class ConfigFileTests : IDisposable
             name: m1
             client-cert-auth: false
             client-transport-security:
-              ca-file: a
+              key-type: a
               peer-cert-file: b
             data_dir: /x
             raft-read-timeout: 5
@@ -66,7 +66,7 @@ public sealed class ConfigFileTests : IDisposable
         Assert.Equal(
             [
                 "2 client-cert-auth write it as client-transport-security: client-cert-auth",
-                "4 client-transport-security.ca-file ",
+                "4 client-transport-security.key-type ",
                 "5 client-transport-security.peer-cert-file write it as peer-transport-security: cert-file",
                 "6 data_dir write it as data-dir",
                 "7 raft-read-timeout only the command line can set it, as --raft-read-timeout",

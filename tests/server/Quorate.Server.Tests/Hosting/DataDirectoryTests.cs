@@ -48,6 +48,20 @@ public sealed class DataDirectoryTests : IDisposable
         Assert.False(Directory.Exists(Path.Join(path, "member")));
     }
 
+    [Fact]
+    public void A_member_does_not_start_empty_if_only_a_flag_beside_its_configuration_file_names_its_data()
+    {
+        string file = Path.Join(_directory.FullName, "etcd.yml");
+        File.WriteAllText(file, "name: a");
+        EtcdOptions Parse() => EtcdOptions.FromCommandLine([$"--config-file={file}", $"--data-dir={_directory.FullName}"],
+            new Dictionary<string, string>());
+        Assert.Equal("a.etcd", Parse().DataDirectory);
+
+        _directory.CreateSubdirectory("member");
+
+        Assert.Contains("would start empty; set data-dir in", Assert.Throws<OptionsException>(Parse).Message);
+    }
+
     [Theory]
     [InlineData("", "b.etcd")]
     [InlineData("a.etcd", "b.etcd")]

@@ -243,6 +243,8 @@ public sealed class JoinTests : IDisposable
     [Theory]
     [InlineData(true, "http://192.0.2.1:2380", "--join=a", "--cert-file=c")]
     [InlineData(true, "http://192.0.2.1:2380", "--join=https://a")]
+    [InlineData(true, "https://192.0.2.1:2380", "--join=a", "--cert-file=c", "--trusted-ca-file=ca", "--peer-cert-file=c")]
+    [InlineData(false, "https://192.0.2.1:2380", "--join=https://a", "--trusted-ca-file=ca", "--peer-trusted-ca-file=ca")]
     [InlineData(false, "http://192.0.2.1:2380", "--join=a")]
     [InlineData(false, "http://127.0.0.1:2380", "--join=a", "--auto-tls")]
     [InlineData(false, "https://192.0.2.1:2380", "--join=a", "--auto-tls", "--peer-auto-tls")]

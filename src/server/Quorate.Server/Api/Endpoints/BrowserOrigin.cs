@@ -64,9 +64,13 @@ internal static class BrowserOrigin
 
         // A page of another origin cannot set X-Forwarded-Host, because the response to its preflight does not allow that header.
         string[] hosts = [request.Headers.Host.ToString(), request.Headers["X-Forwarded-Host"].ToString()];
+
+        // A proxy may drop the port. But a page at another port of that host must not use the visitor's certificate.
+        bool mayLackPort = !request.IsHttps
+            || (request.HttpContext.WebSockets.IsWebSocketRequest && request.HttpContext.Connection.ClientCertificate is null);
         return Parse(origin) is { } page && (page.Scheme == "https" || page.Scheme == request.Scheme)
             && (hosts.Any(host => IsListed(origin, [$"{page.Scheme}://{host}"]))
-                || (page.Scheme != request.Scheme && hosts.Contains(page.Host)));
+                || (mayLackPort && page.Scheme == "https" && hosts.Contains(page.Host)));
     }
 
     /// <summary>

@@ -64,7 +64,7 @@ internal static class HttpAccessCheck
             // Refuse the request itself, because withholding the CORS headers is not enough: browsers send a simple POST or open
             // a WebSocket without a CORS preflight.
             string remedy = BrowserOrigin.WithPort(origin) is { } listed
-                ? $"to allow them, add --cors={listed} to the member's settings"
+                ? $"to allow them, add --cors={listed} to the member's settings, or extend the list in its flag or key cors"
                 : "only --cors='*' allows them, along with all other pages, and never with a client certificate";
             services.Log(LogLevel.Warn, "rejecting a browser's request from another origin",
                 ("origin", origin), ("path", path), ("remedy", remedy));

@@ -1,3 +1,5 @@
+using Quorate.Diagnostics.Text;
+
 namespace Quorate.Server.Hosting.Flags;
 
 /// <summary>
@@ -39,17 +41,16 @@ internal sealed record AccessRestriction(FlagDefinition Flag, Func<ServerFlags, 
     private static SecurityFlags Security => ServerFlags.Defaults.Security;
 
     /// <summary>
-    /// Returns the restrictions that a key of a configuration file may be meant to set, whatever its section and punctuation.
+    /// Returns the restrictions that a key of a configuration file may be meant to set, whatever its section and punctuation,
+    /// and with a typing mistake.
     /// </summary>
     /// <param name="sections">The names of the sections around the key, which decide between clients and peers.</param>
     public static IEnumerable<AccessRestriction> MeantBy(string sections, string key)
     {
-        string name = Letters(key) is "clustersecretfile" ? "clustersecret" : Letters(key);
-        AccessRestriction[] found =
-            [.. All.Where(each => name == Letters(each.Flag.Name) || name == Letters(each.Flag.FileKey!.Split('.')[^1]))];
+        string name = Correct(Stem(key));
+        AccessRestriction[] found = [.. All.Where(each => StemsOf(each.Flag).Contains(name))];
         return found.Where(each => found.Length == 1 || IsOfPeers(each.Flag.Name) == IsOfPeers(sections));
 
-        static string Letters(string text) => string.Concat(text.ToLowerInvariant().Where(char.IsLetter));
         static bool IsOfPeers(string text) => text.Contains("peer", StringComparison.OrdinalIgnoreCase);
     }
 
@@ -61,6 +62,23 @@ internal sealed record AccessRestriction(FlagDefinition Flag, Func<ServerFlags, 
             || (ignored.Length > 0 && Holds(new ServerFlags(new Dictionary<string, string> { [Flag.Name] = ignored })));
         return isWanted && !Holds(effective);
     }
+
+    /// <summary>Reduces a key to its letters, without "file" at the end. Old releases of etcd had the key ca-file.</summary>
+    private static string Stem(string key) => string.Concat(key.ToLowerInvariant().Where(char.IsLetter)) switch
+    {
+        "cafile" => "trustedca",
+        [.. var stem, 'f', 'i', 'l', 'e'] => stem,
+        var letters => letters,
+    };
+
+    private static string[] StemsOf(FlagDefinition flag) => [Stem(flag.Name), Stem((flag.FileKey ?? flag.Name).Split('.')[^1])];
+
+    /// <summary>Returns the nearest stem of any flag, if at most one letter in five differs, or else the given one.</summary>
+    private static string Correct(string stem) => ServerFlags.ByName.Values.SelectMany(StemsOf)
+        .Where(known => Math.Abs(known.Length - stem.Length) <= 2)
+        .Select(known => (Stem: known, Distance: EditDistance.Between(stem, known)))
+        .Where(each => each.Distance <= Math.Min(stem.Length / 5, 2)).OrderBy(each => each.Distance)
+        .Select(each => each.Stem).FirstOrDefault(stem);
 
     private static bool Has(Flag flag) => flag is Flag<bool> on ? on.Value : flag.Text.Length > 0;
 

@@ -3,8 +3,9 @@ using Quorate.Replication.Membership;
 namespace Quorate.Server.Hosting.Network;
 
 /// <summary>
-/// Keeps --join from opening a peer port without TLS to the network, for a member whose clients use TLS. Anybody could get all
-/// data through that port, and the operator may not know of it, because etcd's default is localhost.
+/// Keeps --join from opening a peer port without TLS to the network, for a member whose clients use TLS, or one that demands
+/// no certificates if the client port does. Anybody could get all data through that port, and the operator may not know of it,
+/// because etcd's default is localhost.
 /// </summary>
 /// <param name="given">The flags before any URL was chosen.</param>
 /// <param name="listeners">The peer URLs on which the member is to listen.</param>
@@ -12,7 +13,8 @@ internal sealed class PlainPeerPortGuard(EtcdOptions given, IReadOnlyList<EtcdUr
 {
     private bool IsExposed => given.Join.IsUsed && JoinDefaultUrlChooser.ClientsUseTls(given) && !given.Security.Secret.IsUsed
         && !given.Member.ListenPeerUrls.IsSet && !given.Clustering.AdvertisePeerUrls.IsSet
-        && !listeners[0].IsTls && !LoopbackUrls.AreOnLoopback([listeners[0].Text]);
+        && (!listeners[0].IsTls || given.Security is { DemandsClientCertificate: true, DemandsPeerCertificate: false })
+        && !LoopbackUrls.AreOnLoopback([listeners[0].Text]);
 
     private string Problem => $"{given.Name} uses TLS for clients, but anybody can get its data at the peer URL that --join "
         + "chooses. Add --peer-cert-file, --peer-key-file and --peer-trusted-ca-file. If a firewall protects that port, set "

@@ -173,6 +173,7 @@ public sealed class EtcdOptions
                 Places = file.Places,
             };
             options.RefuseLostRestrictions(configured, environment, path);
+            options.RefuseLostData(flagsOnly.Member.DataDir, environment, path);
             return options.CheckV2Stage(isFlag: false);
         }
 
@@ -246,6 +247,18 @@ public sealed class EtcdOptions
         bool isRoutable = IPAddress.TryParse(url.Host, out IPAddress? address)
             && !IPAddress.IsLoopback(address) && !address.Equals(IPAddress.Any) && !address.Equals(IPAddress.IPv6Any);
         return isRoutable ? address : null;
+    }
+
+    /// <summary>Throws if the member would start empty, because only an ignored flag or variable names its data.</summary>
+    private void RefuseLostData(Flag<string> flag, IReadOnlyDictionary<string, string> environment, string path)
+    {
+        string ignored = flag.IsSet ? flag.Value : environment.GetValueOrDefault(flag.Definition.Variable, "");
+        if (!Member.DataDir.IsSet && ignored.Length > 0 && Directory.Exists(Path.Join(ignored, "member"))
+            && !Directory.Exists(Path.Join(DataDirectory, "member")))
+        {
+            throw new OptionsException($"{ignored} has the data of a member, but flags and variables are ignored beside "
+                + $"--config-file, so this one would start empty; set {flag.Name} in {path}");
+        }
     }
 
     /// <summary>Throws if a flag or a variable restricts access, and these options, which come from a file, do not.</summary>

@@ -239,17 +239,20 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
     private void ValidateCertificateChecks()
     {
         SecurityFlags tls = options.Security;
-        RequireDemand(tls.DemandsClientCertificate, tls.TrustedCaFile,
+        RequireDemand(tls.DemandsClientCertificate, tls.TrustedCaFile, options.Member.ListenClientUrls,
             tls.ClientCrlFile, tls.ClientCertAllowedCn, tls.ClientCertAllowedHostname);
-        RequireDemand(tls.DemandsPeerCertificate, tls.PeerTrustedCaFile,
+        RequireDemand(tls.DemandsPeerCertificate, tls.PeerTrustedCaFile, options.Member.ListenPeerUrls,
             tls.PeerCrlFile, tls.PeerCertAllowedCn, tls.PeerCertAllowedHostname);
 
-        void RequireDemand(bool demandsCertificate, Flag caFile, params Flag[] checks)
+        void RequireDemand(bool demandsCertificate, Flag caFile, Flag<IReadOnlyList<EtcdUrl>> urls, params Flag[] checks)
         {
+            bool isPlain = urls.IsSet && !tls.Secret.IsUsed && !urls.Value.Any(url => url.IsTls);
             foreach (Flag check in checks)
             {
                 Require(demandsCertificate || check.Text.Length == 0,
                     $"--{check.Name} would keep nobody out, because its port demands no certificates; add --{caFile.Name}");
+                Require(!isPlain || check.Text.Length == 0,
+                    $"--{check.Name} would keep nobody out, because its port has no TLS; use https in --{urls.Name}");
             }
         }
     }
