@@ -11,19 +11,16 @@ namespace Quorate.Replication.Applying;
 /// </summary>
 /// <remarks>
 /// A scan may have to read the whole database before it frees anything, and must end before the writes have used the room that is
-/// left in the quota and on the disk. So it needs to read size / room bytes for each written one. It aims at a multiple of that,
-/// as far as writes do not notice. Only if it falls behind the need itself does it delay commits, and then slow the writes down.
+/// left in the quota and on the disk. So it needs to read size / room bytes for each written one. It aims at more, as far
+/// as writes do not notice. Only if it falls behind the need itself does it delay commits, and then slow the writes down.
 /// </remarks>
 internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, MemberOptions options)
 {
-    /// <summary>The scan aims at this multiple of its need, and so to end when a quarter of the room is used.</summary>
-    private const int Margin = 4;
-
-    /// <summary>However much room is left, it aims to end before the writes have added this fraction of the database.</summary>
-    private const int MinPrice = 4;
-
-    /// <summary>Without a limit, the last bytes of room would stop the deletions that could make more.</summary>
-    private const int MaxNeed = 16;
+    /// <summary>
+    /// The bytes that the scan aims to read for each written one, so that it ends before the database has grown by a sixteenth.
+    /// It also limits the need, or the last bytes of room would stop the deletions that could make more.
+    /// </summary>
+    private const int Aim = 16;
 
     /// <summary>The largest batch. Debt for more is forgiven, so that the writes recover soon after a slow disk has.</summary>
     private const long MaxUnpaidBytes = 40L << 20;
@@ -73,17 +70,14 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
         get
         {
             long size = backend.QuotaSize, room = Math.Min(_quota - size, options.Disk?.Spare ?? long.MaxValue);
-            return Math.Min((double)size / Math.Max(room, 1), MaxNeed);
+            return Math.Min((double)size / Math.Max(room, 1), Aim);
         }
     }
 
     /// <summary>Records a commit that has added rows of this many bytes.</summary>
     public void NoteCommit(long bytes)
     {
-        double need = Need;
-        (_debt, _urgentDebt) = keyspace.CanScanCompacted
-            ? (Owe(_debt, Math.Max(Margin * need, MinPrice)), Owe(_urgentDebt, need))
-            : (0, 0);
+        (_debt, _urgentDebt) = keyspace.CanScanCompacted ? (Owe(_debt, Aim), Owe(_urgentDebt, Need)) : (0, 0);
         _stepsSinceCommit = 0;
 
         long Owe(long debt, double price) => (long)Math.Clamp(debt + (price * bytes), 0, price * MaxUnpaidBytes);

@@ -59,10 +59,12 @@ public sealed class CompactionPaceTests
     }
 
     /// <summary>Nine tenths of the keys never change, and each scan must pass them first. The data needs 14.4 MB.</summary>
-    [Fact]
-    public void Compactions_keep_up_near_the_quota_although_most_objects_are_old()
+    [Theory]
+    [InlineData(17_000_000)]
+    [InlineData(2_000_000_000)]
+    public void Compactions_keep_up_although_most_objects_are_old(long quota)
     {
-        Start(options => options with { QuotaBackendBytes = 17_000_000 });
+        Start(options => options with { QuotaBackendBytes = quota });
         Fill();
         long mark = Member.Keyspace.Revision;
         for (int round = 0; round < 30; round++)
@@ -121,7 +123,7 @@ public sealed class CompactionPaceTests
 
         scanner = new CompactionScanner(Member.Keyspace, Member.Backend, Member.Options with { Time = _time });
         Assert.Equal(1, SlowRun(scanner));
-        scanner.NoteCommit(ValueSize);
+        scanner.NoteCommit(2 * ValueSize);
         Assert.True(scanner.DueIn > TimeSpan.Zero);
     }
 
