@@ -22,7 +22,7 @@ public sealed class FailoverTests
         await leader.KillAsync();
         await connection.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("key") }, deadline: Connection.Within(40));
 
-        Assert.Contains("its process seems to have ended", follower.Program!.Output, StringComparison.Ordinal);
+        await follower.Program!.PrintedAsync("its process seems to have ended");
     }
 
     [Fact]
