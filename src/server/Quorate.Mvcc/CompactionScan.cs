@@ -46,6 +46,9 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
     /// <summary>The rows that each step has found to delete, and the number of rows among which it found them.</summary>
     public ConcurrentQueue<(List<Revision> Rows, int Seen)> Obsolete { get; } = new();
 
+    /// <summary>The size of the rows that the steps have read.</summary>
+    public long ScannedBytes { get; private set; }
+
     public KeyHash? Hash { get; private set; }
 
     /// <summary>
@@ -83,6 +86,7 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
 
             return true;
         }, _next.Sub);
+        ScannedBytes += bytes;
         if (obsolete.Count > 0)
         {
             Obsolete.Enqueue((obsolete, seen));

@@ -20,6 +20,9 @@ public sealed partial class Keyspace
     /// <summary>Whether <see cref="ScanCompacted"/> has work to do. It is thread-safe.</summary>
     public bool CanScanCompacted => _compactions.Scan is { IsComplete: false };
 
+    /// <summary>The size of the rows that the running compaction has read. Only the thread that scans may read it.</summary>
+    internal long ScannedBytes => _compactions.Scan?.ScannedBytes ?? 0;
+
     /// <summary>Whether <see cref="RemoveCompacted"/> has work to do. It is thread-safe.</summary>
     public bool CanRemoveCompacted => _compactions.Scan is { IsComplete: true } or { Obsolete.IsEmpty: false };
 

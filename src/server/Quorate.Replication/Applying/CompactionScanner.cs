@@ -11,8 +11,8 @@ namespace Quorate.Replication.Applying;
 /// </summary>
 /// <remarks>
 /// A scan may have to read the whole database before it frees anything, and must end before the writes have used the room that is
-/// left in the quota and on the disk. So it needs to read size / room bytes for each written one. It aims at more, as far
-/// as writes do not notice. Only if it falls behind the need itself does it delay commits, and then slow the writes down.
+/// left in the quota and on the disk. So it needs to read unread / room bytes for each written one. It aims at more, in
+/// one short run after each commit. Only if it falls behind the need itself does it delay commits, and then slow the writes down.
 /// </remarks>
 internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, MemberOptions options)
 {
@@ -42,6 +42,9 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
     private long _urgentDebt;
     private int _stepsSinceCommit;
 
+    /// <summary>The size of the database when the scan began. It does not read what is written later.</summary>
+    private long _sizeAtStart;
+
     /// <summary>The pause that an explicit --compaction-sleep-interval demands after the last run, and its start.</summary>
     private (TimeSpan Length, long Since) _explicitPause;
     private long _allowance = long.MaxValue;
@@ -69,8 +72,9 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
     {
         get
         {
-            long size = backend.QuotaSize, room = Math.Min(_quota - size, options.Disk?.Spare ?? long.MaxValue);
-            return Math.Min((double)size / Math.Max(room, 1), Aim);
+            long scanned = keyspace.ScannedBytes, unread = scanned == 0 ? backend.QuotaSize : _sizeAtStart - scanned;
+            long room = Math.Min(_quota - backend.QuotaSize, options.Disk?.Spare ?? long.MaxValue);
+            return Math.Min((double)Math.Max(unread, 1) / Math.Max(room, 1), Aim);
         }
     }
 
@@ -89,6 +93,7 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
     {
         long began = _time.GetTimestamp(), rows = 0, owed = _debt;
         bool isOver;
+        _sizeAtStart = keyspace.ScannedBytes == 0 ? backend.QuotaSize : _sizeAtStart;
         _ = _pace.TryBegin();
         do
         {
@@ -106,6 +111,9 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
 
         bool isBehind = _urgentDebt > 0 && (isOver || !HasWork);
         Volatile.Write(ref _allowance, isBehind ? (long)((owed - _debt) / Need) : long.MaxValue);
+
+        // What a run had no time to pay of the aim is forgiven, or a trickle of writes would give a slow disk to the scan alone.
+        _debt = isOver ? Math.Min(_debt, Math.Max(_urgentDebt, 0)) : _debt;
 
         // The configured pause is meant for a full batch of rows. A run that has scanned fewer, because they were large, pauses
         // for a proportionally shorter time.

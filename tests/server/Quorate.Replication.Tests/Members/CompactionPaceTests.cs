@@ -91,10 +91,25 @@ public sealed class CompactionPaceTests
 
         scanner.NoteCommit(400 * ValueSize);
 
-        Assert.Equal((steps, TimeSpan.Zero), (SlowRun(scanner), scanner.DueIn));
-        double roomPerByte = ((double)quota / Member.Backend.QuotaSize) - 1;
+        Assert.Equal((steps, brakes), (SlowRun(scanner), scanner.DueIn <= TimeSpan.Zero));
+        double size = Member.Backend.QuotaSize, roomPerByte = (quota - size) / (size - 10_610_000);
         Assert.Equal(brakes, scanner.Allowance < long.MaxValue);
         Assert.True(!brakes || Math.Abs(scanner.Allowance - (10_610_000 * roomPerByte)) < 20_000, $"{scanner.Allowance}");
+    }
+
+    [Fact]
+    public void The_need_falls_as_the_scan_nears_its_end()
+    {
+        CompactionScanner scanner = BeginScan(quota: 36_500_000);
+        for (int run = 0; run < 20; run++)
+        {
+            SlowRun(scanner);
+        }
+
+        scanner.NoteCommit(0);
+        scanner.NoteCommit(150 * ValueSize);
+
+        Assert.Equal((1, long.MaxValue), (SlowRun(scanner), scanner.Allowance));
     }
 
     [Fact]
