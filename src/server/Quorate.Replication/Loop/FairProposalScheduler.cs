@@ -13,7 +13,7 @@ namespace Quorate.Replication.Loop;
 /// <remarks>
 /// With turns alone, a caller with many calls in flight would wait for many rounds, and time out in a load that the log can bear.
 /// So the turns get only half of the window, and the other half goes to the oldest waiting proposal. No proposal then waits more
-/// than about twice as long as under the order that is better for it.
+/// than about twice as long as in order of arrival.
 /// </remarks>
 /// <param name="mayPropose">Asked when a proposal has its turn. If it returns false, the proposal is dropped.</param>
 internal sealed class FairProposalScheduler(MemberOptions options, Predicate<PendingProposal> mayPropose)
@@ -188,6 +188,8 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
     {
         if (_express.TryDequeue(out Turn express))
         {
+            // Express turns count as turns, or they would halve the share of the oldest proposal again.
+            _leadOfTurns += HasWaiting && _leadOfTurns < MaxExpress ? express.Cost : 0;
             return express;
         }
 

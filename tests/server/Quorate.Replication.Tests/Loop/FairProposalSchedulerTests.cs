@@ -15,6 +15,7 @@ public sealed class FairProposalSchedulerTests
 
     /// <summary>For each waiting proposal, how many proposals had been taken when it arrived.</summary>
     private readonly Dictionary<PendingProposal, int> _waiting = [];
+    private readonly Dictionary<Account, int> _sizes = [];
     private int _taken;
 
     /// <summary>Each caller of the crowd puts 200 kB, pauses for some steps, and may come back as a new caller.</summary>
@@ -83,6 +84,32 @@ public sealed class FairProposalSchedulerTests
     }
 
     [Fact]
+    public void The_oldest_proposals_keep_half_of_the_log_beside_callers_that_bypass_the_window()
+    {
+        Account old = _accounts.Create();
+        Enumerable.Range(0, 1000).ToList().ForEach(_ => Add(old, 100_000));
+        foreach (int size in (int[])[.. Enumerable.Repeat(25_000, 10), .. Enumerable.Repeat(100_000, 10)])
+        {
+            Add(_accounts.Create(), size);
+        }
+
+        (double all, double ofOld) = (0, 0);
+        for (int step = 0; step < 200; step++)
+        {
+            foreach ((Account caller, int size) in Step().Select(each => (each.Caller, _sizes[each.Caller])))
+            {
+                (all, ofOld) = (all + size, ofOld + (caller == old ? size : 0));
+                if (caller != old)
+                {
+                    Add(caller, size);
+                }
+            }
+        }
+
+        Assert.InRange(ofOld / all, 0.48, 0.6);
+    }
+
+    [Fact]
     public void A_caller_beside_a_flood_waits_for_one_turn_of_it_and_as_much_again()
     {
         Account flood = _accounts.Create(), other = _accounts.Create();
@@ -138,6 +165,7 @@ public sealed class FairProposalSchedulerTests
             Cost = cost,
             Kind = EntryCostEstimator.KindOf(new(), cost),
         };
+        _sizes[caller] = size;
         _waiting.Add(proposal, _taken);
         _scheduler.Add(proposal);
     }
