@@ -52,6 +52,16 @@ public sealed class RaisedRevisionTests
         Assert.Equal((first + 12_000_000, first + 18_000_000), (second, RaisedRevision.Above(5, s_today, s_today.AddMinutes(4))));
     }
 
+    [Fact]
+    public void The_term_overtakes_that_of_a_snapshot_which_was_bumped_to_the_same_count()
+    {
+        long bumped = RaisedRevision.Above(5, s_today.AddDays(-1), s_today);
+        DateTimeOffset later = s_today.AddMinutes(1);
+
+        Assert.Equal(RestoredTerm.OfSnapshot(stored: 2, revision: 5, bump: bumped - 5) + 6_000_000,
+            RestoredTerm.Above(last: 2, RaisedRevision.Above(5, s_today.AddDays(-1), later), later));
+    }
+
     [Theory]
     [InlineData(1970)]
     [InlineData(2060)]

@@ -49,8 +49,8 @@ internal static class QuorumRecovery
         // Each entry that is not in the database adds at most one revision.
         long last = best.Revision + best.Pending.Count();
         DateTime written = Directory.GetFiles(log, "*.wal").Select(File.GetLastWriteTimeUtc).Append(DateTime.UnixEpoch).Max();
-        return new RaisedStart(RaisedRevision.Above(last, written, now),
-            RestoredTerm.Above(survivors.Reports.Max(report => report.Term), now));
+        long revision = RaisedRevision.Above(last, written, now);
+        return new RaisedStart(revision, RestoredTerm.Above(survivors.Reports.Max(report => report.Term), revision, now));
     }
 
     /// <summary>Copies a member's files to a new data directory, and makes it the only member. The originals stay.</summary>

@@ -28,16 +28,20 @@ internal static class BackupRestore
     /// are raised.
     /// </param>
     public static RestorePlan Plan(BackupCatalog catalog, RestorePoint point, bool keepsRevision, DateTimeOffset now,
-        long leaseSeconds = DefaultLeaseSeconds) => new()
+        long leaseSeconds = DefaultLeaseSeconds)
+    {
+        long raised = keepsRevision ? 0 : catalog.Histories.Max(series => RevisionAbove(series, now));
+        return new RestorePlan
         {
             History = point.History.Number,
             Revision = point.Revision,
             Steady = point.Steady,
             LastSegment = point.History.LastNumber,
-            RaisedRevision = keepsRevision ? 0 : catalog.Histories.Max(series => RevisionAbove(series, now)),
-            Term = keepsRevision ? 0 : RestoredTerm.OfBackup(catalog, now),
+            RaisedRevision = raised,
+            Term = keepsRevision ? 0 : RestoredTerm.OfBackup(catalog, raised, now),
             LeaseSeconds = leaseSeconds,
         };
+    }
 
     /// <summary>Writes the files of a member into the target's staging directory, and then moves them into place.</summary>
     /// <exception cref="BackupException">The plan needs files that have expired.</exception>

@@ -29,13 +29,16 @@ internal static class RestoredTerm
     public static ulong OfSnapshot(ulong stored, long revision, long bump) =>
         Math.Max(stored, (ulong)revision) + (ulong)Math.Max(bump, Margin);
 
-    public static ulong OfBackup(BackupCatalog catalog, DateTimeOffset now) => Above(catalog.Histories.Max(LastRecorded), now);
+    public static ulong OfBackup(BackupCatalog catalog, long revision, DateTimeOffset now) =>
+        Above(catalog.Histories.Max(LastRecorded), revision, now);
 
     /// <summary>
     /// Adds the current time in seconds to the last term of a backup or a log, so that the result also exceeds the terms of the
     /// clusters that were made from that source before.
     /// </summary>
-    public static ulong Above(ulong last, DateTimeOffset now) => last + (ulong)Math.Max(now.ToUnixTimeSeconds(), Margin);
+    /// <param name="revision">The raised revision. A restored snapshot may have had a term as high as its revision.</param>
+    public static ulong Above(ulong last, long revision, DateTimeOffset now) =>
+        Math.Max(last + (ulong)Math.Max(now.ToUnixTimeSeconds(), Margin), (ulong)revision);
 
     /// <summary>
     /// Sets the current term of a restored member, as if elections had failed until then. Its entries keep term 1, by which

@@ -47,11 +47,19 @@ public sealed partial class Machine
         {
             EndByFault(error);
         }
-        catch (BootstrapException error) when (KeepsForceFlag && error.Message == ForceFlagGuard.Refusal)
+        catch (BootstrapException error) when (error.Message == ForceFlagGuard.Refusal)
         {
             _cluster.Trace.Mark(Number, $"refuses to start: {error.Message}", "!");
+
+            // The operator follows the advice: to force on purpose, the marker goes, and otherwise the flag.
+            if (ForcesNewCluster)
+            {
+                Files.Delete($"{Data}/member/forced");
+                Files.SyncDirectory($"{Data}/member");
+            }
+
             End();
-            (KeepsForceFlag, ForcesNewCluster) = (false, false);
+            KeepsForceFlag &= ForcesNewCluster;
             RefusedForceFlag?.Invoke();
         }
         catch (BootstrapException error) when (MayBeMisplaced)

@@ -23,7 +23,7 @@ public sealed partial class Machine
     /// <summary>Whether --force-new-cluster stays in the settings. The operator removes it after a refused start.</summary>
     public bool KeepsForceFlag { get; set; }
 
-    /// <summary>Called when a start is refused because of <see cref="KeepsForceFlag"/>.</summary>
+    /// <summary>Called when a start is refused because the start before had the flag too.</summary>
     public Action? RefusedForceFlag { get; set; }
 
     /// <summary>Restores a snapshot to the empty disk, for a cluster of these machines, and simulates a power loss.</summary>

@@ -177,8 +177,9 @@ internal sealed class RemovalCheck(MemberContext local)
         {
             // The claim that this member was removed comes from a peer that was recovered by force. The operator may have
             // abandoned that recovery, so the data must be kept.
-            return "a peer was recovered by force without this member: keep the data-dir of this member "
-                + "until you know that this recovery is wanted; if it is not, stop that peer and start this member again";
+            string emptied = local.Options.UsesJoin ? ", start it with an empty data directory," : "";
+            return "a peer was recovered by force without this member: keep the data-dir of this member until you know that "
+                + $"this recovery is wanted; if it is not, stop that peer{emptied} and start this member again";
         }
 
         return isKnown
