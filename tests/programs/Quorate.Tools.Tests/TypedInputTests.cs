@@ -25,7 +25,7 @@ public sealed class TypedInputTests : IAsyncLifetime
     [InlineData("put #k #fff #white", "put|#k|#fff")]
     [InlineData("put --lease 0 k #", "put|k|#")]
     [InlineData("# a remark\ndel k # it is old", "del|k|")]
-    [InlineData("del #a #obsolete", "del|#a|")]
+    [InlineData("del #a '#z' --range", "del|#a|#z")]
     [InlineData("del ! \"#\" --range", "del|!|#")]
     public async Task A_request_keeps_its_words_whole(string line, string expected)
     {
@@ -50,6 +50,7 @@ public sealed class TypedInputTests : IAsyncLifetime
     [InlineData("\ndel \"/app\"/tmp\n\n\n", "text follows a closing quotation mark")]
     [InlineData("\nput '/app'/k\n\n\n", "text follows a closing quotation mark")]
     [InlineData("\nput k # v\n\n\n", "put takes at most two arguments")]
+    [InlineData("\ndel k #obsolete\n\n\n", "put a space after the #")]
     [InlineData("\nget a b c\n\n\n", "get takes at most two arguments")]
     [InlineData("\nput k 'tis\n\n\n", "a quotation mark is not closed")]
     [InlineData("\nput k \"a\\\"\n\n\n", "a quotation mark is not closed")]

@@ -168,6 +168,13 @@ internal static class LockCommands
     private static async Task<int> RunLockedAsync(CtlContext context, HeldLockOrLeadership held, SignalCancellation signals)
     {
         using var stop = new CancellationTokenSource();
+
+        // A hangup may reach only this process. If that ended, the command would outlive the lock.
+        using PosixSignalRegistration hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
+        {
+            signal.Cancel = true;
+            stop.Cancel();
+        });
         Task<int> command = ExecuteAsync(context, held, stop.Token);
         await WatchLeaseAsync(command, held).ConfigureAwait(false);
 
@@ -214,9 +221,6 @@ internal static class LockCommands
             ["ETCD_LOCK_KEY"] = GoText.FromBytes(held.Key.Span),
             ["ETCD_LOCK_REV"] = $"{held.Revision}",
         };
-
-        // Like the stop signals, a hangup must not end this process alone, or the command would outlive the lock.
-        using PosixSignalRegistration hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true);
 
         // With --kill-on-loss, a lease that cannot be renewed counts as lost a fifth of its TTL before it can expire. The child
         // gets at most half of that time to react to SIGTERM, so that it is killed before the lease expires.

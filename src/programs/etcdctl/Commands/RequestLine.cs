@@ -17,16 +17,16 @@ internal static partial class RequestLine
 
     /// <summary>Returns the words without their quotes.</summary>
     /// <param name="beginsComment">
-    /// Is asked about each unquoted word that begins with #, and gets the words before it. True ends the line there.
+    /// Is asked about each unquoted word that begins with #, and also gets the words before it. True ends the line there.
     /// </param>
     /// <exception cref="CommandException">A quoted word is malformed, not closed, or runs into other text.</exception>
-    public static List<string> Words(string line, Predicate<List<string>>? beginsComment = null)
+    public static List<string> Words(string line, Func<List<string>, string, bool>? beginsComment = null)
     {
         var words = new List<string>();
         for (Match match = Word.Match(line); match.Success; match = match.NextMatch())
         {
             string word = match.Value;
-            if (word[0] == '#' && beginsComment?.Invoke(words) == true)
+            if (word[0] == '#' && beginsComment?.Invoke(words, word) == true)
             {
                 break;
             }

@@ -216,9 +216,15 @@ internal static class TxnCommand
 
     private static RequestOp ParseRequest(string line)
     {
-        // A key or a value may begin with #, as in "put colour #fff". So a comment begins only after them.
-        List<string> words = RequestLine.Words(line, beginsComment: before => before.Count > 1
-            && ParseWords(line, before) is var (name, _, given) && given.Count >= (name == "put" ? 2 : 1));
+        // A key or a value may begin with #, as in "put colour #fff". So a comment begins only after two arguments, or with a
+        // lone # in place of the end of a range.
+        List<string> words = RequestLine.Words(line, beginsComment: (before, word) => before.Count > 1
+            && ParseWords(line, before) switch
+            {
+                (not "put", _, [_]) => word == "#" ? true : throw new CommandException(ExitCodes.InvalidInput,
+                    $"invalid txn request: {line} (put a space after the # of a comment, or quote the end of the range)"),
+                var (_, _, given) => given.Count > 1,
+            });
         (string command, FlagSet flags, IReadOnlyList<string> arguments) = ParseWords(line, words);
         if (arguments.Count > 2)
         {

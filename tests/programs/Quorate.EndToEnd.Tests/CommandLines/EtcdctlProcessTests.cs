@@ -97,6 +97,18 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
+    public async Task A_hangup_of_etcdctl_lock_ends_its_command_and_releases_the_lock()
+    {
+        await using RunningProgram holder = member.Start("lock", "--ttl=600", "gate", "--", "sh", "-c", "echo in; sleep 600");
+        await holder.PrintedAsync("in\n");
+
+        holder.Signal(1);
+
+        Assert.Equal(255, await holder.ExitAsync());
+        Assert.Equal("", await member.Ctl.RunAsync("get", "gate/", "--prefix", "--keys-only"));
+    }
+
+    [Fact]
     public async Task Etcdctl_ignores_SIGUSR_signals_but_its_child_commands_do_not()
     {
         Command command = await member.TypeAsync("etcdctl lock signals -- sh -c 'kill -USR1 $PPID; kill -USR2 $$'");

@@ -72,6 +72,7 @@ public sealed class AccessRestrictionTests : IDisposable
     [InlineData("cluster-secret: s\ntrusted-ca-file: ca", "--peer-client-cert-auth")]
     [InlineData("client-cert-auth: no\ntrusted-ca-file:\nallowed-cn: []\ncors: ''", "ETCD_PEER_CLIENT_CERT_AUTH=false")]
     [InlineData("client-cert-file: a.crt\ncore: a\nca-file: ''", "--name=a")]
+    [InlineData("client-urls: a\npeer-url: a\ns3: {ca-file: ca, clientUrl: a}", "--name=a")]
     [InlineData("cert-file: a.crt", "ETCD_TRUSTED_CA_FILE=")]
     [InlineData("host_whitelist: '*'", "--cors=http://a:80")]
     [InlineData($"shared: &tls {{trusted-ca-file: ca}}\n{Peers}: *tls", "--tls-min-version=TLS1.2")]
@@ -110,6 +111,13 @@ public sealed class AccessRestrictionTests : IDisposable
         Assert.Contains("its port has no TLS",
             Assert.Throws<OptionsException>(() => Options("http://0.0.0.0:1", demand, list).Validate()).Message);
     }
+
+    [Theory]
+    [InlineData("--listen-client-http-urls=https://127.0.0.1:2", "--trusted-ca-file=ca", "--client-crl-file=a")]
+    [InlineData("--listen-peer-urls=http://0.0.0.0:2", "--peer-trusted-ca-file=ca", "--peer-cert-allowed-cn=a")]
+    public void A_list_for_the_HTTP_port_alone_and_the_flags_of_a_move_to_TLS_are_accepted(params string[] flags) =>
+        EtcdOptions.FromCommandLine(["--listen-client-urls=http://127.0.0.1:1", "--advertise-client-urls=http://a:1", .. flags],
+            new Dictionary<string, string>()).Validate();
 
     private static string Advice(string key) =>
         key.Split(": ") is [var section, var name] ? $"set {name} in the section {section} " : $"set {key} at the top level ";

@@ -52,7 +52,7 @@ public sealed class DataDirectoryTests : IDisposable
     public void A_member_does_not_start_empty_if_only_a_flag_beside_its_configuration_file_names_its_data()
     {
         string file = Path.Join(_directory.FullName, "etcd.yml");
-        File.WriteAllText(file, "name: a");
+        File.WriteAllText(file, "name: a\ndata-dir: ''");
         EtcdOptions Parse() => EtcdOptions.FromCommandLine([$"--config-file={file}", $"--data-dir={_directory.FullName}"],
             new Dictionary<string, string>());
         Assert.Equal("a.etcd", Parse().DataDirectory);

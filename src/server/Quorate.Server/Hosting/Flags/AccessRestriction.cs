@@ -47,7 +47,9 @@ internal sealed record AccessRestriction(FlagDefinition Flag, Func<ServerFlags, 
     /// <param name="sections">The names of the sections around the key, which decide between clients and peers.</param>
     public static IEnumerable<AccessRestriction> MeantBy(string sections, string key)
     {
-        string name = Correct(Stem(key));
+        // Old releases of etcd had the key ca-file in the TLS sections.
+        string name = Stem(key) is "ca" && sections.Contains("security", StringComparison.OrdinalIgnoreCase)
+            ? "trustedca" : Correct(Stem(key));
         AccessRestriction[] found = [.. All.Where(each => StemsOf(each.Flag).Contains(name))];
         return found.Where(each => found.Length == 1 || IsOfPeers(each.Flag.Name) == IsOfPeers(sections));
 
@@ -63,21 +65,23 @@ internal sealed record AccessRestriction(FlagDefinition Flag, Func<ServerFlags, 
         return isWanted && !Holds(effective);
     }
 
-    /// <summary>Reduces a key to its letters, without "file" at the end. Old releases of etcd had the key ca-file.</summary>
+    /// <summary>Reduces a key to its letters, without "file" at the end.</summary>
     private static string Stem(string key) => string.Concat(key.ToLowerInvariant().Where(char.IsLetter)) switch
     {
-        "cafile" => "trustedca",
         [.. var stem, 'f', 'i', 'l', 'e'] => stem,
         var letters => letters,
     };
 
     private static string[] StemsOf(FlagDefinition flag) => [Stem(flag.Name), Stem((flag.FileKey ?? flag.Name).Split('.')[^1])];
 
-    /// <summary>Returns the nearest stem of any flag, if at most one letter in five differs, or else the given one.</summary>
+    /// <summary>
+    /// Returns the stem of the flag that is at most two letters away, or else the given one. Short stems are too near to other
+    /// words, as "clientcrl" is to "clienturl".
+    /// </summary>
     private static string Correct(string stem) => ServerFlags.ByName.Values.SelectMany(StemsOf)
-        .Where(known => Math.Abs(known.Length - stem.Length) <= 2)
+        .Where(known => known.Length >= 12 && Math.Abs(known.Length - stem.Length) <= 2)
         .Select(known => (Stem: known, Distance: EditDistance.Between(stem, known)))
-        .Where(each => each.Distance <= Math.Min(stem.Length / 5, 2)).OrderBy(each => each.Distance)
+        .Where(each => each.Distance <= 2).OrderBy(each => each.Distance)
         .Select(each => each.Stem).FirstOrDefault(stem);
 
     private static bool Has(Flag flag) => flag is Flag<bool> on ? on.Value : flag.Text.Length > 0;

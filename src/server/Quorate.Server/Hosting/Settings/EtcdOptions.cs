@@ -253,7 +253,7 @@ public sealed class EtcdOptions
     private void RefuseLostData(Flag<string> flag, IReadOnlyDictionary<string, string> environment, string path)
     {
         string ignored = flag.IsSet ? flag.Value : environment.GetValueOrDefault(flag.Definition.Variable, "");
-        if (!Member.DataDir.IsSet && ignored.Length > 0 && Directory.Exists(Path.Join(ignored, "member"))
+        if (Member.DataDir.Value.Length == 0 && ignored.Length > 0 && Directory.Exists(Path.Join(ignored, "member"))
             && !Directory.Exists(Path.Join(DataDirectory, "member")))
         {
             throw new OptionsException($"{ignored} has the data of a member, but flags and variables are ignored beside "

@@ -239,22 +239,25 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
     private void ValidateCertificateChecks()
     {
         SecurityFlags tls = options.Security;
-        RequireDemand(tls.DemandsClientCertificate, tls.TrustedCaFile, options.Member.ListenClientUrls,
+        RequireDemand(tls.DemandsClientCertificate, tls.TrustedCaFile,
             tls.ClientCrlFile, tls.ClientCertAllowedCn, tls.ClientCertAllowedHostname);
-        RequireDemand(tls.DemandsPeerCertificate, tls.PeerTrustedCaFile, options.Member.ListenPeerUrls,
+        RequireDemand(tls.DemandsPeerCertificate, tls.PeerTrustedCaFile,
             tls.PeerCrlFile, tls.PeerCertAllowedCn, tls.PeerCertAllowedHostname);
+        RequireTls(tls.ClientCrlFile, options.Member.ListenClientUrls, options.Member.ListenClientHttpUrls.Value);
+        RequireTls(tls.PeerCrlFile, options.Member.ListenPeerUrls, []);
 
-        void RequireDemand(bool demandsCertificate, Flag caFile, Flag<IReadOnlyList<EtcdUrl>> urls, params Flag[] checks)
+        void RequireDemand(bool demandsCertificate, Flag caFile, params Flag[] checks)
         {
-            bool isPlain = urls.IsSet && !tls.Secret.IsUsed && !urls.Value.Any(url => url.IsTls);
             foreach (Flag check in checks)
             {
                 Require(demandsCertificate || check.Text.Length == 0,
                     $"--{check.Name} would keep nobody out, because its port demands no certificates; add --{caFile.Name}");
-                Require(!isPlain || check.Text.Length == 0,
-                    $"--{check.Name} would keep nobody out, because its port has no TLS; use https in --{urls.Name}");
             }
         }
+
+        void RequireTls(Flag list, Flag<IReadOnlyList<EtcdUrl>> urls, IReadOnlyList<EtcdUrl> others) =>
+            Require(list.Text.Length == 0 || !urls.IsSet || tls.Secret.IsUsed || urls.Value.Concat(others).Any(url => url.IsTls),
+                $"--{list.Name} would keep nobody out, because its port has no TLS; use https in --{urls.Name}");
     }
 
     private void ValidateSecret()
