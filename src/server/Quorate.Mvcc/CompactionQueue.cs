@@ -45,6 +45,9 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
     /// <summary>The scan of the running compaction; null if none runs. Any thread may read it.</summary>
     public CompactionScan? Scan => _scan;
 
+    /// <summary>Whether compactions wait behind the running one. Any thread may read it, and may get a late answer.</summary>
+    public bool HasBacklog => _waitingCompactions.Count > 0;
+
     /// <summary>
     /// The revision of the last requested compaction that the committed database records, finished or not; -1 if there is none.
     /// </summary>

@@ -28,7 +28,7 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
     /// <summary>The longest time for which the aim delays the next commit. Writes hardly notice that.</summary>
     private static readonly TimeSpan s_longestRun = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>The same for the need. It is well below the timeout of a write.</summary>
+    /// <summary>The same for the need, or if further compactions wait. It is well below the timeout of a write.</summary>
     private static readonly TimeSpan s_longestUrgentRun = TimeSpan.FromSeconds(1);
 
     private readonly long _quota = Quota.Of(options.QuotaBackendBytes);
@@ -42,8 +42,11 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
     private long _urgentDebt;
     private int _stepsSinceCommit;
 
-    /// <summary>The size of the database when the scan began. It does not read what is written later.</summary>
-    private long _sizeAtStart;
+    /// <summary>
+    /// The size of the database when the scan began, which is all that it reads, and a quarter of the room then. That is kept for
+    /// the writes in flight, and for the time until the removals are committed.
+    /// </summary>
+    private (long Size, long Reserve) _start;
 
     /// <summary>The pause that an explicit --compaction-sleep-interval demands after the last run, and its start.</summary>
     private (TimeSpan Length, long Since) _explicitPause;
@@ -68,19 +71,15 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
     public long Allowance => keyspace.CanScanCompacted ? Volatile.Read(ref _allowance) : long.MaxValue;
 
     /// <summary>The bytes to scan for each written byte, so that the scan ends before the room does.</summary>
-    private double Need
-    {
-        get
-        {
-            long scanned = keyspace.ScannedBytes, unread = scanned == 0 ? backend.QuotaSize : _sizeAtStart - scanned;
-            long room = Math.Min(_quota - backend.QuotaSize, options.Disk?.Spare ?? long.MaxValue);
-            return Math.Min((double)Math.Max(unread, 1) / Math.Max(room, 1), Aim);
-        }
-    }
+    private double Need =>
+        Math.Min((double)Math.Max(_start.Size - keyspace.ScannedBytes, 1) / Math.Max(Room - _start.Reserve, 1), Aim);
+
+    private long Room => Math.Min(_quota - backend.QuotaSize, options.Disk?.Spare ?? long.MaxValue);
 
     /// <summary>Records a commit that has added rows of this many bytes.</summary>
     public void NoteCommit(long bytes)
     {
+        NoteStart();
         (_debt, _urgentDebt) = keyspace.CanScanCompacted ? (Owe(_debt, Aim), Owe(_urgentDebt, Need)) : (0, 0);
         _stepsSinceCommit = 0;
 
@@ -93,7 +92,7 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
     {
         long began = _time.GetTimestamp(), rows = 0, owed = _debt;
         bool isOver;
-        _sizeAtStart = keyspace.ScannedBytes == 0 ? backend.QuotaSize : _sizeAtStart;
+        NoteStart();
         _ = _pace.TryBegin();
         do
         {
@@ -104,7 +103,8 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
             long paid = read > 0 ? bytes : BackgroundPace.BytesPerStep;
             (_debt, _urgentDebt) = (_debt - paid, _urgentDebt - paid);
             stepped();
-            isOver = _time.GetElapsedTime(began) >= (_urgentDebt > 0 ? s_longestUrgentRun : s_longestRun);
+            bool isUrgent = _urgentDebt > 0 || keyspace.HasCompactionBacklog;
+            isOver = _time.GetElapsedTime(began) >= (isUrgent ? s_longestUrgentRun : s_longestRun);
         }
         while (_debt > 0 && !isOver && HasWork
             && !(options.HasCompactionSleepInterval && rows >= options.CompactionBatchLimit));
@@ -121,4 +121,6 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
         options.Metrics.CompactionPause.Observe(_pace.End(pause).TotalMilliseconds);
         _explicitPause = (options.HasCompactionSleepInterval ? pause : TimeSpan.Zero, _time.GetTimestamp());
     }
+
+    private void NoteStart() => _start = keyspace.ScannedBytes == 0 ? (backend.QuotaSize, Math.Max(Room, 0) / 4) : _start;
 }

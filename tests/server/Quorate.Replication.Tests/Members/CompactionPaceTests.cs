@@ -79,11 +79,11 @@ public sealed class CompactionPaceTests
 
     /// <summary>
     /// The database has 24 MB, a commit adds 8 MB, and each step of the scan reads about 1 MB in 100 ms. The need is then 0.01,
-    /// 0.9 or 2.1 bytes per written byte. Only the last cannot be met in a second.
+    /// 0.9 or 2.8 bytes per written byte. Only the last cannot be met in a second.
     /// </summary>
     [Theory]
     [InlineData(2_000_000_000, 1, false)]
-    [InlineData(52_000_000, 7, false)]
+    [InlineData(61_000_000, 7, false)]
     [InlineData(36_500_000, 10, true)]
     public void A_slow_scan_holds_writes_back_only_as_far_as_the_room_in_the_quota_demands(long quota, int steps, bool brakes)
     {
@@ -92,9 +92,21 @@ public sealed class CompactionPaceTests
         scanner.NoteCommit(400 * ValueSize);
 
         Assert.Equal((steps, brakes), (SlowRun(scanner), scanner.DueIn <= TimeSpan.Zero));
-        double size = Member.Backend.QuotaSize, roomPerByte = (quota - size) / (size - 10_610_000);
+        double size = Member.Backend.QuotaSize, roomPerByte = 0.75 * (quota - size) / (size - 10_610_000);
         Assert.Equal(brakes, scanner.Allowance < long.MaxValue);
         Assert.True(!brakes || Math.Abs(scanner.Allowance - (10_610_000 * roomPerByte)) < 20_000, $"{scanner.Allowance}");
+    }
+
+    [Fact]
+    public void A_scan_runs_longer_while_another_compaction_waits()
+    {
+        CompactionScanner scanner = BeginScan(quota: 2_000_000_000);
+        _cluster.Put(_cluster[0], "key", "value");
+        Compact(Member.Keyspace.Revision);
+
+        scanner.NoteCommit(400 * ValueSize);
+
+        Assert.Equal((10, long.MaxValue), (SlowRun(scanner), scanner.Allowance));
     }
 
     [Fact]
@@ -107,7 +119,7 @@ public sealed class CompactionPaceTests
         }
 
         scanner.NoteCommit(0);
-        scanner.NoteCommit(150 * ValueSize);
+        scanner.NoteCommit(100 * ValueSize);
 
         Assert.Equal((1, long.MaxValue), (SlowRun(scanner), scanner.Allowance));
     }
