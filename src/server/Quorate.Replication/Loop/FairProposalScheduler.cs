@@ -188,8 +188,9 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
     {
         if (_express.TryDequeue(out Turn express))
         {
-            // Express turns count as turns, or they would halve the share of the oldest proposal again.
-            _leadOfTurns += HasWaiting && _leadOfTurns < MaxExpress ? express.Cost : 0;
+            // Express turns can take half of the log. If they were free, the oldest proposal would be left with a quarter, and at
+            // their full cost, the other turns with nothing.
+            _leadOfTurns += HasWaiting && _leadOfTurns < MaxExpress ? express.Cost / 2 : 0;
             return express;
         }
 

@@ -84,7 +84,7 @@ public sealed class FairProposalSchedulerTests
     }
 
     [Fact]
-    public void The_oldest_proposals_keep_half_of_the_log_beside_callers_that_bypass_the_window()
+    public void The_oldest_proposals_and_the_turns_both_keep_a_share_beside_callers_that_bypass_the_window()
     {
         Account old = _accounts.Create();
         Enumerable.Range(0, 1000).ToList().ForEach(_ => Add(old, 100_000));
@@ -93,7 +93,7 @@ public sealed class FairProposalSchedulerTests
             Add(_accounts.Create(), size);
         }
 
-        (double all, double ofOld) = (0, 0);
+        (double all, double ofOld, double ofTurns) = (0, 0, 0);
         for (int step = 0; step < 200; step++)
         {
             foreach ((Account caller, int size) in Step().Select(each => (each.Caller, _sizes[each.Caller])))
@@ -101,12 +101,14 @@ public sealed class FairProposalSchedulerTests
                 (all, ofOld) = (all + size, ofOld + (caller == old ? size : 0));
                 if (caller != old)
                 {
+                    ofTurns += size == 100_000 ? size : 0;
                     Add(caller, size);
                 }
             }
         }
 
-        Assert.InRange(ofOld / all, 0.48, 0.6);
+        Assert.InRange(ofOld / all, 0.375, 0.5);
+        Assert.InRange(ofTurns / all, 0.1, 0.25);
     }
 
     [Fact]
