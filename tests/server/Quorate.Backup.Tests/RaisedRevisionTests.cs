@@ -62,6 +62,14 @@ public sealed class RaisedRevisionTests
             RestoredTerm.Above(last: 2, RaisedRevision.Above(5, s_today.AddDays(-1), later), later));
     }
 
+    [Fact]
+    public void The_term_of_a_second_restore_does_not_run_ahead_of_the_clock()
+    {
+        long first = RaisedRevision.Above(5, s_today.AddDays(-1), s_today);
+        Assert.Equal((ulong)first + 6_000_000, RestoredTerm.Above((ulong)first + 1, first + 6_000_000, s_today.AddMinutes(1)));
+        Assert.InRange(RestoredTerm.Above((ulong)first, revision: 5, s_today), (ulong)first + 1_000_000_000, ulong.MaxValue);
+    }
+
     [Theory]
     [InlineData(1970)]
     [InlineData(2060)]

@@ -18,6 +18,9 @@ internal static class RestoredTerm
     /// </summary>
     private const long Margin = 1_000_000_000;
 
+    /// <summary>The raised revision gains this much in a second, so it outruns any elections that the source lacks.</summary>
+    private const ulong RecentElections = 100_000;
+
     /// <summary>
     /// Returns the term for a restore from a snapshot file. It depends only on that file and on <c>bump</c>, the value of
     /// --bump-revision, so that all hosts compute the same term.
@@ -33,12 +36,12 @@ internal static class RestoredTerm
         Above(catalog.Histories.Max(LastRecorded), revision, now);
 
     /// <summary>
-    /// Adds the current time in seconds to the last term of a backup or a log, so that the result also exceeds the terms of the
-    /// clusters that were made from that source before.
+    /// Returns a term above the last one of a backup or a log, and above those of the clusters that were made from that source
+    /// before. That is the raised revision, which grows with the clock, and which a bumped snapshot has as its term too. If the
+    /// source's term is ahead of that, the time in seconds is added to it.
     /// </summary>
-    /// <param name="revision">The raised revision. A restored snapshot may have had a term as high as its revision.</param>
     public static ulong Above(ulong last, long revision, DateTimeOffset now) =>
-        Math.Max(last + (ulong)Math.Max(now.ToUnixTimeSeconds(), Margin), (ulong)revision);
+        (ulong)revision > last + RecentElections ? (ulong)revision : last + (ulong)Math.Max(now.ToUnixTimeSeconds(), Margin);
 
     /// <summary>
     /// Sets the current term of a restored member, as if elections had failed until then. Its entries keep term 1, by which
