@@ -169,11 +169,12 @@ internal static class LockCommands
     {
         using var stop = new CancellationTokenSource();
 
-        // A hangup may reach only this process. If that ended, the command would outlive the lock.
+        // A hangup may reach only this process. If that ended, the command would outlive the lock. One that has
+        // got the signal too has some time to clean up.
         using PosixSignalRegistration hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
         {
             signal.Cancel = true;
-            stop.Cancel();
+            stop.CancelAfter(s_longestGrace);
         });
         Task<int> command = ExecuteAsync(context, held, stop.Token);
         await WatchLeaseAsync(command, held).ConfigureAwait(false);

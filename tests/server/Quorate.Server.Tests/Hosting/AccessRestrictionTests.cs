@@ -39,6 +39,8 @@ public sealed class AccessRestrictionTests : IDisposable
     [InlineData($"{Clients}:\n  ca-file: ca", 2, $"{Clients}: trusted-ca-file")]
     [InlineData($"{Peers}:\n  trusted-ca: ca", 2, $"{Peers}: trusted-ca-file")]
     [InlineData($"{Clients}:\n  trusted-ca-file: ca\n  crl: a", 3, $"{Clients}: crl-file")]
+    [InlineData($"{Clients}:\n  trused-ca-file: ca", 2, $"{Clients}: trusted-ca-file")]
+    [InlineData("ca-file: ca", 1, $"{Clients}: trusted-ca-file")]
     [InlineData("host_whitelist: a", 1, "host-whitelist")]
     [InlineData("join: a\ncert-file: a.crt", 2, $"{Clients}: cert-file")]
     public void A_misplaced_restriction_prevents_the_start(string text, int line, string key)

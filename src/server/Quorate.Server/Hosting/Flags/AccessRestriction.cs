@@ -47,8 +47,8 @@ internal sealed record AccessRestriction(FlagDefinition Flag, Func<ServerFlags, 
     /// <param name="sections">The names of the sections around the key, which decide between clients and peers.</param>
     public static IEnumerable<AccessRestriction> MeantBy(string sections, string key)
     {
-        // Old releases of etcd had the key ca-file in the TLS sections.
-        string name = Stem(key) is "ca" && sections.Contains("security", StringComparison.OrdinalIgnoreCase)
+        // Old releases of etcd had the key ca-file. In a foreign section, it means something else.
+        string name = Stem(key) is "ca" && (sections.Length == 0 || sections.Contains("security", StringComparison.Ordinal))
             ? "trustedca" : Correct(Stem(key));
         AccessRestriction[] found = [.. All.Where(each => StemsOf(each.Flag).Contains(name))];
         return found.Where(each => found.Length == 1 || IsOfPeers(each.Flag.Name) == IsOfPeers(sections));
@@ -75,13 +75,13 @@ internal sealed record AccessRestriction(FlagDefinition Flag, Func<ServerFlags, 
     private static string[] StemsOf(FlagDefinition flag) => [Stem(flag.Name), Stem((flag.FileKey ?? flag.Name).Split('.')[^1])];
 
     /// <summary>
-    /// Returns the stem of the flag that is at most two letters away, or else the given one. Short stems are too near to other
-    /// words, as "clientcrl" is to "clienturl".
+    /// Returns the stem of the flag that is one letter away, or two if it is long, or else the given one. Short stems are too
+    /// near to other words, and so is "crl" to "url".
     /// </summary>
     private static string Correct(string stem) => ServerFlags.ByName.Values.SelectMany(StemsOf)
-        .Where(known => known.Length >= 12 && Math.Abs(known.Length - stem.Length) <= 2)
+        .Where(known => known.Length >= 9 && known is not "clientcrl" && Math.Abs(known.Length - stem.Length) <= 2)
         .Select(known => (Stem: known, Distance: EditDistance.Between(stem, known)))
-        .Where(each => each.Distance <= 2).OrderBy(each => each.Distance)
+        .Where(each => each.Distance <= (each.Stem.Length < 12 ? 1 : 2)).OrderBy(each => each.Distance)
         .Select(each => each.Stem).FirstOrDefault(stem);
 
     private static bool Has(Flag flag) => flag is Flag<bool> on ? on.Value : flag.Text.Length > 0;
