@@ -8,7 +8,7 @@ using Quorate.Storage.Schema;
 namespace Quorate.Mvcc;
 
 /// <summary>
-/// The running and the waiting compactions of a keyspace (spec 02 §6, 05 §8). Old revisions become unreadable at once. Then, in
+/// The running and the waiting compaction of a keyspace (spec 02 §6, 05 §8). Old revisions become unreadable at once. Then, in
 /// small steps between other changes, a <see cref="CompactionScan"/> finds their rows, the applier deletes these, and finally it
 /// removes them from the key index. Only the applier calls the methods.
 /// </summary>
@@ -19,15 +19,14 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
 {
     private const int MaxHashes = 10;
 
-    /// <summary>
-    /// At most this many compactions wait. If another arrives, the oldest waiting one is skipped, because any later compaction
-    /// removes its rows too.
-    /// </summary>
-    private const int MaxWaitingCompactions = 4;
-
-    private readonly Queue<(long Revision, long Previous)> _waitingCompactions = [];
     private readonly Queue<(long Revision, TaskCompletionSource Done)> _physicalWaiters = [];
     private volatile CompactionScan? _scan;
+
+    /// <summary>
+    /// The compaction that runs next. A later one takes its place, because that removes the same rows and more, in one pass over
+    /// the rows that stay.
+    /// </summary>
+    private (long Revision, long Previous)? _waiting;
 
     /// <summary>
     /// The last phase of the running compaction, which cleans the key index. It is null until the scan of the rows is complete,
@@ -44,9 +43,6 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
 
     /// <summary>The scan of the running compaction; null if none runs. Any thread may read it.</summary>
     public CompactionScan? Scan => _scan;
-
-    /// <summary>Whether compactions wait behind the running one. Any thread may read it, and may get a late answer.</summary>
-    public bool HasBacklog => _waitingCompactions.Count > 0;
 
     /// <summary>
     /// The revision of the last requested compaction that the committed database records, finished or not; -1 if there is none.
@@ -69,13 +65,8 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
             throw EtcdErrors.FutureRevision;
         }
 
-        if (_waitingCompactions.Count == MaxWaitingCompactions)
-        {
-            _waitingCompactions.Dequeue();
-        }
-
         backend.Put(Buckets.Meta, MetaKeys.ScheduledCompaction, RevisionKey.Encode(revision, 0, false));
-        _waitingCompactions.Enqueue((revision, state.Compacted));
+        _waiting = (revision, state.Compacted);
         state.Compacted = revision;
         _scan ??= NextScan(state);
     }
@@ -137,7 +128,7 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
     /// <summary>Forgets the compactions of a store that a snapshot replaces.</summary>
     public void Drop()
     {
-        _waitingCompactions.Clear();
+        _waiting = null;
         _scan = null;
         _ofIndex = null;
     }
@@ -168,10 +159,11 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
         return hasMore;
     }
 
-    private CompactionScan? NextScan(StoreState state) =>
-        _waitingCompactions.TryDequeue(out (long Revision, long Previous) next)
-            ? new CompactionScan(state, next.Revision, next.Previous)
-            : null;
+    private CompactionScan? NextScan(StoreState state)
+    {
+        ((long Revision, long Previous)? next, _waiting) = (_waiting, null);
+        return next is (long revision, long previous) ? new CompactionScan(state, revision, previous) : null;
+    }
 
     private void EndPhysicalWaits(long through)
     {

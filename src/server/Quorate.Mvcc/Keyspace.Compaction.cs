@@ -20,9 +20,6 @@ public sealed partial class Keyspace
     /// <summary>Whether <see cref="ScanCompacted"/> has work to do. It is thread-safe.</summary>
     public bool CanScanCompacted => _compactions.Scan is { IsComplete: false };
 
-    /// <inheritdoc cref="CompactionQueue.HasBacklog"/>
-    internal bool HasCompactionBacklog => _compactions.HasBacklog;
-
     /// <summary>The size of the rows that the running compaction has read. Only the thread that scans may read it.</summary>
     internal long ScannedBytes => _compactions.Scan?.ScannedBytes ?? 0;
 

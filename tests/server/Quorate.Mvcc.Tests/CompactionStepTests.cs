@@ -27,7 +27,7 @@ public sealed class CompactionStepTests
         }
 
         Assert.All(physical, task => Assert.True(task.IsCompleted));
-        Assert.Equal([30, 210, 240, 270, 300], overlapping.Keyspace.CompactionHashes.Select(hash => hash.HashRevision));
+        Assert.Equal([30, 300], overlapping.Keyspace.CompactionHashes.Select(hash => hash.HashRevision));
         Assert.Subset(sequential.Keyspace.CompactionHashes.ToHashSet(), overlapping.Keyspace.CompactionHashes.ToHashSet());
         Assert.Equal(Rows(sequential), Rows(overlapping));
     }

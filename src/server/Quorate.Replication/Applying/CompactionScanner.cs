@@ -28,7 +28,7 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
     /// <summary>The longest time for which the aim delays the next commit. Writes hardly notice that.</summary>
     private static readonly TimeSpan s_longestRun = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>The same for the need, or if further compactions wait. It is well below the timeout of a write.</summary>
+    /// <summary>The same for the need. It is well below the timeout of a write.</summary>
     private static readonly TimeSpan s_longestUrgentRun = TimeSpan.FromSeconds(1);
 
     private readonly long _quota = Quota.Of(options.QuotaBackendBytes);
@@ -103,8 +103,7 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
             long paid = read > 0 ? bytes : BackgroundPace.BytesPerStep;
             (_debt, _urgentDebt) = (_debt - paid, _urgentDebt - paid);
             stepped();
-            bool isUrgent = _urgentDebt > 0 || keyspace.HasCompactionBacklog;
-            isOver = _time.GetElapsedTime(began) >= (isUrgent ? s_longestUrgentRun : s_longestRun);
+            isOver = _time.GetElapsedTime(began) >= (_urgentDebt > 0 ? s_longestUrgentRun : s_longestRun);
         }
         while (_debt > 0 && !isOver && HasWork
             && !(options.HasCompactionSleepInterval && rows >= options.CompactionBatchLimit));

@@ -98,18 +98,6 @@ public sealed class CompactionPaceTests
     }
 
     [Fact]
-    public void A_scan_runs_longer_while_another_compaction_waits()
-    {
-        CompactionScanner scanner = BeginScan(quota: 2_000_000_000);
-        _cluster.Put(_cluster[0], "key", "value");
-        Compact(Member.Keyspace.Revision);
-
-        scanner.NoteCommit(400 * ValueSize);
-
-        Assert.Equal((10, long.MaxValue), (SlowRun(scanner), scanner.Allowance));
-    }
-
-    [Fact]
     public void The_need_falls_as_the_scan_nears_its_end()
     {
         CompactionScanner scanner = BeginScan(quota: 36_500_000);
