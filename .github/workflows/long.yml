@@ -42,6 +42,7 @@ jobs:
           - system-calls
           - kubernetes
           - full-size
+          - busy
           - upgrade
           - drills
     runs-on: ubuntu-latest

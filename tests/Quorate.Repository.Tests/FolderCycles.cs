@@ -19,7 +19,7 @@ internal static class FolderCycles
         Dictionary<string, string> folders = project.ToDictionary(file => file.Path, file => file.Folder);
         ILookup<(string From, string To), string> uses = project
             .SelectMany(file => TypesUsedBy(file, compilation).Select(type =>
-                (From: file.Folder, To: FolderOf(type, folders), type.Name)))
+                (From: file.Folder, To: folders[type.Locations[0].SourceTree!.FilePath], type.Name)))
             .Where(use => use.From != use.To)
             .Distinct()
             .ToLookup(use => (use.From, use.To), use => use.Name);
@@ -27,12 +27,6 @@ internal static class FolderCycles
         return uses.Where(use => Reaches(use.Key.To, use.Key.From, next, []))
             .Select(use => $"{use.Key.From} uses {use.Key.To}: {string.Join(", ", use)}");
     }
-
-    /// <summary>A partial type belongs to the folder of its main part, and not to that of its members for old programs.</summary>
-    private static string FolderOf(INamedTypeSymbol type, Dictionary<string, string> folders) => type.Locations
-        .Select(location => folders[location.SourceTree!.FilePath])
-        .OrderBy(folder => folder.EndsWith("/Compatibility", StringComparison.Ordinal))
-        .First();
 
     private static IEnumerable<INamedTypeSymbol> TypesUsedBy(SourceFile file, Compilation compilation)
     {

@@ -21,7 +21,7 @@ public sealed class LayoutTests
 
     /// <summary>On Unix, the methods of .NET return normally even if the disk has refused the data.</summary>
     [Fact]
-    public void Files_are_synced_only_through_FileSync() => Assert.Equal(["src/server/Quorate.Storage/Files/FileSync.cs"],
+    public void Files_are_synced_only_through_FileSync() => Assert.Equal(["src/common/Quorate.Diagnostics/Files/FileSync.cs"],
         Checkout.Sources.Where(file => file.Text.Contains("FlushToDisk", StringComparison.OrdinalIgnoreCase)
             || file.Text.Contains("Flush(true)", StringComparison.Ordinal)).Select(file => file.Path));
 
@@ -86,19 +86,6 @@ public sealed class LayoutTests
         ];
 
         Assert.Equal([$"{outer} uses {inner}: B", $"{inner} uses {outer}: A"], FolderCycles.Find(project));
-    }
-
-    [Fact]
-    public void The_folder_dependency_check_places_a_partial_type_with_its_main_part()
-    {
-        SourceFile[] project =
-        [
-            new("p/Compatibility/A.Released.cs", "partial class A { B _old; }"),
-            new("p/A.cs", "partial class A { }"),
-            new("p/B.cs", "class B { A _a; }"),
-        ];
-
-        Assert.Empty(FolderCycles.Find(project));
     }
 
     /// <summary>Lists all violations; Assert.Empty would show only the first five.</summary>

@@ -15,15 +15,15 @@ internal static class TypeSizes
     public static IReadOnlyDictionary<string, string> Exceptions { get; } = new Dictionary<string, string>
     {
         ["Quorate.Auth.AuthStore"] =
-            "It owns the users and roles. Its checks are released methods that only read the current view of them.",
+            "It owns the users and roles. Its checks only read the current view of them.",
         ["Quorate.Client.EtcdClient"] =
             "It is the one object through which users call etcd's API. Other classes connect, retry and watch.",
         ["Quorate.Mvcc.Keyspace"] =
             "It has the operations on keys. They all read or extend the same index and the same unfinished revision.",
         ["Quorate.Raft.RaftNode"] =
             "It is the state machine of Raft. Every message may change its term, its role and its log together.",
-        ["Quorate.Raft.RaftWire"] =
-            "It is the released codec of Raft's messages: a pair of functions for each, without state.",
+        ["Quorate.Raft.Messages.RaftWire"] =
+            "It is the codec of Raft's messages: a pair of functions for each, without state.",
     };
 
     /// <summary>

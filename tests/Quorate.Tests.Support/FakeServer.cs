@@ -9,7 +9,7 @@ using Microsoft.Extensions.Logging;
 namespace Quorate.Tests.Support;
 
 /// <summary>A gRPC server with services that a test defines. It listens on a <see cref="LocalSocket"/>.</summary>
-public sealed class FakeServer : IAsyncDisposable
+internal sealed class FakeServer : IAsyncDisposable
 {
     private static readonly MethodInfo s_map =
         typeof(FakeServer).GetMethod(nameof(Map), BindingFlags.NonPublic | BindingFlags.Static)!;

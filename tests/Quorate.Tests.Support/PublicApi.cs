@@ -9,10 +9,10 @@ internal static class PublicApi
     /// Compares the public API with the file PublicApi.txt in the folder of the project. To accept a change, run the test with
     /// QUORATE_ACCEPT_API=1, which updates the file.
     /// </summary>
-    public static void IsUnchanged(string project, Type type)
+    public static void IsUnchanged(string project, Type type, string group = "client")
     {
         string present = Of(type);
-        string file = Path.Combine(Repository(), "src", "client", project, "PublicApi.txt");
+        string file = Path.Combine(Repository(), "src", group, project, "PublicApi.txt");
         if (Environment.GetEnvironmentVariable("QUORATE_ACCEPT_API") == "1")
         {
             File.WriteAllText(file, present);
@@ -25,6 +25,7 @@ internal static class PublicApi
     private static string Of(Type type) => type.Assembly.GeneratePublicApi(new ApiGeneratorOptions
     {
         IncludeAssemblyAttributes = false,
+        DenyNamespacePrefixes = [],
 
         // This attribute contains the name of a compiler-generated class. That name changes when methods are added.
         ExcludeAttributes = ["System.Runtime.CompilerServices.AsyncIteratorStateMachineAttribute"],

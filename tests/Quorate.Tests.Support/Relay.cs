@@ -4,7 +4,7 @@ using System.Net.Sockets;
 namespace Quorate.Tests.Support;
 
 /// <summary>Forwards connections to a member. A test can cut them to simulate a network failure.</summary>
-public sealed class Relay : IAsyncDisposable
+internal sealed class Relay : IAsyncDisposable
 {
     private readonly string _directory = Directory.CreateTempSubdirectory("quorate-relay-").FullName;
     private volatile string _target;

@@ -5,7 +5,7 @@ using System.Security.Cryptography.X509Certificates;
 namespace Quorate.Tests.Support;
 
 /// <summary>A certificate authority for one test. It writes the certificates that it signs to files.</summary>
-public sealed class TestAuthority : IDisposable
+internal sealed class TestAuthority : IDisposable
 {
     private const string ServerUsage = "1.3.6.1.5.5.7.3.1";
     private const string ClientUsage = "1.3.6.1.5.5.7.3.2";

@@ -2,12 +2,12 @@ using System.Text;
 using Google.Protobuf;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Protocol;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Tests.Support;
 
 /// <summary>A cluster with simulated disks, network and time. All members run on the test's thread.</summary>
-public sealed class VirtualCluster
+internal sealed class VirtualCluster
 {
     private static readonly TimeSpan s_step = TimeSpan.FromMilliseconds(10);
 

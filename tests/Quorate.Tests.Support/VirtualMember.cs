@@ -1,10 +1,10 @@
-using Quorate.Protocol.Verdicts;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
+using Quorate.Replication;
 using Quorate.Replication.Health;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
 using Quorate.Replication.Running;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Wal;
@@ -12,7 +12,7 @@ using Quorate.Storage.Wal;
 namespace Quorate.Tests.Support;
 
 /// <summary>A machine of a <see cref="VirtualCluster"/>. It has a disk and a network connection, and may run a member.</summary>
-public sealed class VirtualMember(VirtualCluster cluster, string name, int number) : IPeerTransport
+internal sealed class VirtualMember(VirtualCluster cluster, string name, int number) : IPeerTransport
 {
     private readonly Dictionary<ulong, DateTimeOffset> _peers = [];
     private DateTimeOffset _connectedSince;
@@ -80,8 +80,6 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
 
     /// <summary>If set, transforms each entry of the member list that this member reports to its peers.</summary>
     public Func<ClusterMember, ClusterMember>? ReportedMember { get; set; }
-
-    internal Func<ContactListResponse, ContactListResponse> AdjustReport { get; set; } = report => report;
 
     /// <summary>
     /// Whether this member pretends to be Go etcd. Such a member does not compare its data with that of its peers.
@@ -204,13 +202,13 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
             ? new[] { since, _connectedSince, peer._connectedSince }.Max()
             : null;
 
-    IReadOnlyList<string>? IPeerTransport.UrlsOf(ulong id) => Knows(id) && cluster.Find(id) is { } peer ? [peer.PeerUrl] : null;
+    public IReadOnlyList<string>? UrlsOf(ulong id) => Knows(id) && cluster.Find(id) is { } peer ? [peer.PeerUrl] : null;
 
     long IPeerTransport.CopiedBytes(ulong member) => CopiedBytes;
 
-    bool IPeerTransport.HonoursProposalTerms(ulong id) => cluster.Find(id) is not { ImitatesGo: true };
+    public bool HonoursProposalTerms(ulong id) => cluster.Find(id) is not { ImitatesGo: true };
 
-    Task<string?> IPeerTransport.ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
+    public Task<string?> ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
         Task.FromResult(cluster.Machines.Exists(machine => peerUrls.Contains(machine.PeerUrl)) ? null : "connection refused");
 
     public bool Knows(ulong id) => _peers.ContainsKey(id);
@@ -230,23 +228,23 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
         RemoteCluster own = ClusterDescription.Of(Running, Running.Lineage,
             asker is { } id ? Running.FindStanding(Running.Loop.Node.LogEntries, id) : null);
         ClusterMember[] members = [.. own.Members.Select(ReportedMember ?? (member => member))];
-        return ImitatesGo ? new(own.ClusterId, members) : own with { Members = members, Report = AdjustReport(own.Report!) };
+        return ImitatesGo ? new(own.ClusterId, members) : own with { Members = members };
     }
 
-    TimeSpan? IPeerTransport.SinceLastContact(ulong id) => ActiveSince(id) is null ? null : TimeSpan.Zero;
+    public TimeSpan? SinceLastContact(ulong id) => ActiveSince(id) is null ? null : TimeSpan.Zero;
 
-    string? IPeerTransport.LastFailureOf(IReadOnlyList<string> peerUrls) => null;
+    public string? LastFailureOf(IReadOnlyList<string> peerUrls) => null;
 
-    bool IPeerTransport.WasTlsRefused(IReadOnlyList<string> peerUrls) => false;
+    public bool WasTlsRefused(IReadOnlyList<string> peerUrls) => false;
 
-    Task IPeerTransport.AnnounceRemovalAsync(ClusterMember member, bool isWithdrawn) =>
+    public Task AnnounceRemovalAsync(ClusterMember member, bool isWithdrawn) =>
         IsConnected && cluster.Find(member.Id) is { IsConnected: true, ImitatesGo: false, Member: IPeerHandler peer }
             ? peer.ReceiveRemovalNoticeAsync(isWithdrawn) : Task.CompletedTask;
 
-    async Task<long?> IPeerTransport.GetRevisionAsync(ClusterMember member, ulong clusterId, CancellationToken cancellation) =>
+    public async Task<long?> GetRevisionAsync(ClusterMember member, ulong clusterId, CancellationToken cancellation) =>
         (await GetHashAsync(member, 0, cancellation).ConfigureAwait(false))?.Revision;
 
-    async Task<bool> IPeerTransport.CanReadAsync(ClusterMember member, CancellationToken cancellation)
+    public async Task<bool> CanReadAsync(ClusterMember member, CancellationToken cancellation)
     {
         if (cluster.Find(member.Id) is null or { ImitatesGo: true, CompatVersion.Minor: 4 })
         {
@@ -303,7 +301,7 @@ public sealed class VirtualMember(VirtualCluster cluster, string name, int numbe
         {
             try
             {
-                return cluster.Find(leader.Id).ImitatesGo ? null : RenewalBatch.Encode(await ((IMember)running)
+                return cluster.Find(leader.Id).ImitatesGo ? null : RenewalBatch.Encode(await running
                     .RenewLocalLeasesAsync(RenewalBatch.Decode(body)!, cancellation).WaitAsync(cancellation)
                     .ConfigureAwait(false));
             }

@@ -1,6 +1,6 @@
 # All objects are named after the Helm release. deploy/kubernetes.md describes the procedures.
 
-# Required: the image of a release in your registry, such as registry.example/quorate:0.7.0.
+# Required: the image of a release in your registry, such as registry.example/quorate:VERSION.
 image: ""
 imagePullPolicy: ""
 imagePullSecrets: []

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Quorate.Protocol;
 
 namespace Quorate.Client;
 
@@ -6,10 +7,6 @@ namespace Quorate.Client;
 /// Runs a background task that no caller awaits, and restarts it after each failure. Every error is logged and followed by a
 /// pause, so no exception from the cluster or from a user's code ends the loop.
 /// </summary>
-/// <remarks>
-/// The hosting and service discovery packages compile their own copy of this file, so that they do not depend on an internal type
-/// that a later version of the client may change.
-/// </remarks>
 /// <param name="activity">What the loop does, as the subject of a sentence: "The election jobs".</param>
 internal sealed partial class BackgroundLoop(string activity, ILogger logger, TimeProvider time)
 {
@@ -78,7 +75,7 @@ internal sealed partial class BackgroundLoop(string activity, ILogger logger, Ti
         // retrying at once. The seed comes from the clock, so that a run in virtual time can be repeated.
         await Task.Delay(_pause * (1 - (new Random(time.GetTimestamp().GetHashCode()).NextDouble() / 2)), time, cancellation)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        _pause = _pause < s_longestPause ? _pause * 2 : s_longestPause;
+        _pause = DoublingPause.After(_pause, s_longestPause);
         _attemptBegan = time.GetTimestamp();
     }
 

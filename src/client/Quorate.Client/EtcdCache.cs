@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Quorate.Client.Connections;
 using Quorate.Client.Watching;
+using Quorate.Protocol;
 
 namespace Quorate.Client;
 
@@ -197,7 +198,7 @@ public class EtcdCache : IAsyncDisposable
             await Task.WhenAny(changed.Task, _following, Task.Delay(pause, Client.Options.TimeProvider, cancellation))
                 .ConfigureAwait(false);
             cancellation.ThrowIfCancellationRequested();
-            pause = pause * 2 < s_pause ? pause * 2 : s_pause;
+            pause = DoublingPause.After(pause, s_pause);
         }
     }
 

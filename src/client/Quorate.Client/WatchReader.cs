@@ -484,11 +484,8 @@ internal sealed class WatchReader : IDisposable
         (error.Is(ErrorTraits.Resumable) || (error.Is(ErrorTraits.TurnedAway) && Cluster.Endpoints.Count > 1))
         && !(NeedsLeader && EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NoLeader);
 
-    private Task PauseAsync(TimeSpan longest)
-    {
-        TimeSpan pause = s_firstPause * (1 << Math.Min(_failures++, 8));
-        return Task.Delay(pause < longest ? pause : longest, _client.Options.TimeProvider, _cancellation);
-    }
+    private Task PauseAsync(TimeSpan longest) =>
+        Task.Delay(DoublingPause.At(_failures++, longest, s_firstPause), _client.Options.TimeProvider, _cancellation);
 
     private void Interrupt(EtcdException? refusal)
     {

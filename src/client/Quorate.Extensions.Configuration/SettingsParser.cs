@@ -4,6 +4,7 @@ using System.Text.RegularExpressions;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.Logging;
 using Quorate.Client;
+using Quorate.Protocol.Text;
 
 namespace Quorate.Extensions.Configuration;
 
@@ -58,7 +59,7 @@ internal sealed partial class SettingsParser(ILogger logger)
 
     private Parsed Parse(EtcdPair pair, string name, Parsed? before)
     {
-        string text = pair.ValueText, trimmed = text.TrimStart('\uFEFF').Trim();
+        string text = pair.ValueText, trimmed = FileText.Decode(pair.Value.Span).Trim();
         if (trimmed is ['{' or '[', ..] or [.., '}' or ']'] || (before is { IsJson: true } && JsonRemains().IsMatch(trimmed)))
         {
             try

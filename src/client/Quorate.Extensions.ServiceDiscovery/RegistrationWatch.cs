@@ -37,7 +37,7 @@ internal sealed partial class RegistrationWatch(EtcdClient client, string prefix
         {
             (string key, string value) = (pair.KeyText, pair.ValueText);
             bool isNew = !_known.TryGetValue(key, out (string Value, ServiceAddress? Address) last);
-            ServiceAddress? address = last.Value == value ? last.Address : ServiceAddress.Parse(value);
+            ServiceAddress? address = last.Value == value ? last.Address : ServiceAddress.Parse(pair.Value);
             known[key] = (value, address);
             if (address is not null)
             {

@@ -1,6 +1,8 @@
 using System.Net;
 using System.Text.Json;
 using Microsoft.Extensions.ServiceDiscovery;
+using Quorate.Client;
+using Quorate.Protocol.Text;
 
 namespace Quorate.Extensions.ServiceDiscovery;
 
@@ -19,9 +21,9 @@ internal sealed record ServiceAddress
     /// <summary>
     /// Reads a URL, or the JSON of the resolver in etcd's Go client (spec 03 §7.1). Returns null for any other value.
     /// </summary>
-    public static ServiceAddress? Parse(string value)
+    public static ServiceAddress? Parse(EtcdBytes saved)
     {
-        value = value.TrimStart('\uFEFF').Trim();
+        string value = FileText.Decode(saved.Memory.Span).Trim();
         if (!value.StartsWith('{'))
         {
             return OfUrl(value);

@@ -139,7 +139,7 @@ public sealed class EtcdTestCluster : IAsyncDisposable
 
         // Wait for a leader, whose lease manager is the primary one. A new leader gives every lease its full time to live again,
         // so time that passed during an election would not count.
-        await WaitAsync(() => _members.Any(member => member.Server?.Member.Leases.IsPrimary == true), s_callTimeout)
+        await WaitAsync(() => _members.Any(member => member.Server?.ExpiresLeases == true), s_callTimeout)
             .ConfigureAwait(false);
         for (bool waitsForOpening = true; time > TimeSpan.Zero;)
         {
@@ -155,7 +155,7 @@ public sealed class EtcdTestCluster : IAsyncDisposable
 
         // The leader revokes expired leases with a short delay, so wait for that. The members are inspected directly, because a
         // call through a client would need a user if authentication is on.
-        if (!await WaitAsync(() => _members.All(member => member.Server?.Member.Leases.HasExpiredLease() != true), s_callTimeout)
+        if (!await WaitAsync(() => _members.All(member => member.Server?.HasExpiredLease != true), s_callTimeout)
             .ConfigureAwait(false))
         {
             throw new TimeoutException("the cluster does not revoke its expired leases");
@@ -163,10 +163,10 @@ public sealed class EtcdTestCluster : IAsyncDisposable
 
         // A lease ends a moment before its keys do, so wait until its revocation has been applied completely.
         foreach (EtcdServer leader in _members.Select(member => member.Server).OfType<EtcdServer>()
-            .Where(server => server.Member.IsLeader))
+            .Where(server => server.IsLeader))
         {
-            ulong committed = leader.Member.CommittedIndex;
-            await WaitAsync(() => leader.Member.AppliedIndex >= committed, s_callTimeout).ConfigureAwait(false);
+            ulong committed = leader.CommittedIndex;
+            await WaitAsync(() => leader.AppliedIndex >= committed, s_callTimeout).ConfigureAwait(false);
         }
 
         // Advances only to the next renewal of a lease, so that the member can answer it before the time goes further.

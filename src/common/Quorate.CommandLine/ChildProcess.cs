@@ -9,7 +9,7 @@ namespace Quorate.CommandLine;
 /// Runs a command as a shell does. On Unix, unlike .NET's Process, it distinguishes the exit code 137 from an end by SIGKILL, and
 /// it passes arguments and environment byte by byte, even if they are not valid UTF-8.
 /// </summary>
-public static partial class ChildProcess
+internal static partial class ChildProcess
 {
     private const int NotFound = 2;
     private const int NotPermitted = 13;

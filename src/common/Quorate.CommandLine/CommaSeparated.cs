@@ -3,13 +3,10 @@ using System.Text;
 namespace Quorate.CommandLine;
 
 /// <summary>Parses a list in a single argument. It is a CSV record: double quotes protect commas (spec 07 §1).</summary>
-public static class CommaSeparated
+internal static class CommaSeparated
 {
     /// <summary>Splits the text at the commas outside double quotes, and returns the values.</summary>
     /// <param name="fault">The error message in the wording of Go's tools; null if the list is valid.</param>
-    /// <remarks>
-    /// The parameter <c>fault</c> keeps the name under which it was released, because callers may pass it by name.
-    /// </remarks>
     public static IReadOnlyList<string> Parse(string text, out string? fault)
     {
         fault = null;

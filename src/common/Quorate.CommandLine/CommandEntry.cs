@@ -5,7 +5,7 @@ namespace Quorate.CommandLine;
 /// <param name="Usage">The arguments, as shown in the help.</param>
 /// <param name="Example">A complete example of a command line.</param>
 /// <param name="Flags">Adds the flags that only this command has.</param>
-public abstract record CommandEntry(string Path, string Usage, string Description, string Example, Action<FlagSet> Flags)
+internal abstract record CommandEntry(string Path, string Usage, string Description, string Example, Action<FlagSet> Flags)
 {
     public string[] Words { get; } = Path.Split(' ');
 

@@ -4,7 +4,7 @@ namespace Quorate.CommandLine;
 /// A command has failed. The program prints "Error: " and the message to standard error, and ends with the exit code
 /// (spec 07 §4).
 /// </summary>
-public sealed class CommandException : Exception
+internal sealed class CommandException : Exception
 {
     public CommandException(int exitCode, string message)
         : this(exitCode, message, null)

@@ -7,7 +7,7 @@ namespace Quorate.CommandLine;
 /// <param name="program">The name of the program.</param>
 /// <param name="globals">Creates the flags that every command has, including "help".</param>
 /// <param name="elsewhere">Commands that moved to another program, each with the command to use instead.</param>
-public sealed class CommandTable<T>(string program, string description, IReadOnlyList<CommandSection> sections,
+internal sealed class CommandTable<T>(string program, string description, IReadOnlyList<CommandSection> sections,
     IReadOnlyList<T> commands, Func<FlagSet> globals, IReadOnlyDictionary<string, string>? elsewhere = null)
     where T : CommandEntry
 {

@@ -6,7 +6,7 @@ namespace Quorate.CommandLine;
 /// Generates scripts with which shells complete commands, flags and their values (spec 07 §11.3). The scripts contain all words,
 /// so the shell need not start the program.
 /// </summary>
-public static class CompletionScript
+internal static class CompletionScript
 {
     /// <param name="arguments">The arguments of the command "completion": the name of a shell.</param>
     /// <exception cref="CommandException">There is not exactly one argument, or the shell is not supported.</exception>

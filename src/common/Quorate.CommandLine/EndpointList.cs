@@ -1,4 +1,4 @@
-using Quorate.Transport;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.CommandLine;
 
@@ -6,7 +6,7 @@ namespace Quorate.CommandLine;
 /// Parses the endpoints of a cluster tolerantly. They may be separated by commas, semicolons or spaces, and enclosed in brackets
 /// or quotes. Without a host, this machine is meant; without a port, port 2379.
 /// </summary>
-public static partial class EndpointList
+internal static class EndpointList
 {
     private static readonly char[] s_separators = [',', ';', ' ', '\t', '\r', '\n'];
     private static readonly char[] s_quotes = ['"', '\'', '`', '“', '”', '\ufeff'];

@@ -1,7 +1,7 @@
 namespace Quorate.CommandLine;
 
 /// <summary>The exit codes of the command-line tools (spec 07 §4.1).</summary>
-public static class ExitCodes
+internal static class ExitCodes
 {
     public const int Success = 0;
     public const int Error = 1;

@@ -1,4 +1,4 @@
-using Quorate.Protocol;
+using Quorate.Protocol.GoSyntax;
 using Kind = Quorate.CommandLine.FlagSet.Kind;
 
 namespace Quorate.CommandLine;

@@ -1,4 +1,3 @@
-using Quorate.Protocol;
 using Quorate.Protocol.GoSyntax;
 
 namespace Quorate.CommandLine;
@@ -7,7 +6,7 @@ namespace Quorate.CommandLine;
 /// The flags of a command and their values. They are parsed by the rules of Go's tools and may be anywhere among the arguments
 /// (spec 07 §1).
 /// </summary>
-public sealed class FlagSet
+internal sealed class FlagSet
 {
     private readonly Dictionary<string, Flag> _flags = [];
     private readonly Dictionary<char, Flag> _shorts = [];
@@ -52,6 +51,9 @@ public sealed class FlagSet
 
         return this;
     }
+
+    /// <summary>Adds a flag and returns its value, which is the default until the arguments are parsed.</summary>
+    public T Declare<T>(Flag<T> flag) => Add(flag).Get(flag);
 
     /// <exception cref="CommandException">The value is invalid.</exception>
     internal T Get<T>(Flag<T> flag) => flag.Read(this);

@@ -1,13 +1,11 @@
 using System.Globalization;
 using System.Text;
 using Quorate.Diagnostics.Text;
-using Quorate.Server.Operations;
 
 namespace Quorate.CommandLine;
 
 /// <summary>Formats and parses values in the same way as Go.</summary>
-/// <remarks>The parameters for error messages are named "fault" because callers of released versions may use that name.</remarks>
-public static class GoText
+internal static class GoText
 {
     /// <summary>
     /// A byte that is not valid UTF-8 is stored in a string as the sum of this value and the byte. The result is a lone

@@ -4,7 +4,7 @@ using System.Text;
 namespace Quorate.CommandLine;
 
 /// <summary>The help for a program and its commands, as text for the terminal and as a Markdown page.</summary>
-public static class HelpText
+internal static class HelpText
 {
     private static readonly Flag<bool> s_markdown = Flag.Boolean("markdown",
         "Print the manual of all commands as a Markdown page");

@@ -1,7 +1,7 @@
 namespace Quorate.CommandLine;
 
 /// <summary>Restores the exact bytes of this process's arguments.</summary>
-public static class ProgramArguments
+internal static class ProgramArguments
 {
     /// <summary>
     /// Returns the arguments in the form of <see cref="GoText.FromBytes"/>. This is necessary because keys and values may have

@@ -7,7 +7,7 @@ namespace Quorate.CommandLine;
 /// own stream ignores that, so a watch whose output goes to head(1) would never end. On Windows, that write ends the process with
 /// the exit code 1.
 /// </summary>
-public sealed unsafe partial class StandardOutput : Stream
+internal sealed unsafe partial class StandardOutput : Stream
 {
     private const int BrokenPipe = 32;
     private const int Interrupted = 4;

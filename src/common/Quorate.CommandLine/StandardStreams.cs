@@ -7,7 +7,7 @@ namespace Quorate.CommandLine;
 /// "etcdctl put k &lt;&amp;-". The next files that it opens then get the descriptors 0, 1 or 2. A read from standard input could
 /// wait forever, and log messages could be written into a database.
 /// </summary>
-public static partial class StandardStreams
+internal static partial class StandardStreams
 {
     private const int Count = 3;
     private const int GetFlags = 1;

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 namespace Quorate.CommandLine;
 
 /// <summary>Checks for system libraries that the programs need in addition to the C library.</summary>
-public static class SystemLibraries
+internal static class SystemLibraries
 {
     /// <summary>The OpenSSL libraries that .NET supports.</summary>
     private static readonly string[] s_openSsl = ["libssl.so.3", "libssl.so.1.1"];

@@ -7,7 +7,7 @@ namespace Quorate.CommandLine;
 /// Formats a table like etcdctl 3.4 and 3.5: borders of plus, minus and bar, a centred header, and right-aligned cells
 /// (spec 07 §6.2).
 /// </summary>
-public sealed class Table(params string[] columns)
+internal sealed class Table(params string[] columns)
 {
     private const int WrapWidth = 30;
 

@@ -1,5 +1,5 @@
 using System.Globalization;
-using Quorate.Protocol;
+using Quorate.Protocol.GoSyntax;
 
 namespace Quorate.CommandLine;
 

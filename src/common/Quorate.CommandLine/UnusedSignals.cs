@@ -7,7 +7,7 @@ namespace Quorate.CommandLine;
 /// Ignores signals that a program does not use, such as SIGUSR1. By default they would end the process, so a script that signals
 /// every daemon would stop the members of a cluster.
 /// </summary>
-public static partial class UnusedSignals
+internal static partial class UnusedSignals
 {
     private const int Default = 0;
     private const int Ignore = 1;

@@ -1,6 +1,6 @@
 namespace Quorate.Protocol;
 
-public sealed partial class InternalRaftRequest
+internal sealed partial class InternalRaftRequest
 {
     /// <summary>
     /// Whether applying the request may return a <c>LazyResponse</c>, whose key-value pairs the caller reads afterwards, so that

@@ -3,7 +3,7 @@ using Google.Protobuf.Collections;
 namespace Quorate.Protocol;
 
 /// <summary>Enumerates the repeated fields of messages without the object that their own enumerator allocates.</summary>
-public static class RepeatedItems
+internal static class RepeatedItems
 {
     /// <summary>Returns the items for a <c>foreach</c>. The field must not change during the loop.</summary>
     public static Enumerator<T> Items<T>(this RepeatedField<T> items) => new(items);

@@ -1,6 +1,5 @@
-using System.Buffers;
-using System.Text;
 using System.Text.Json;
+using System.Text.Json.Serialization;
 
 namespace Quorate.Protocol;
 
@@ -10,7 +9,7 @@ namespace Quorate.Protocol;
 /// process.
 /// </param>
 /// <param name="Obstacle">Why no cluster may be founded with this member now; null if nothing prevents that.</param>
-internal sealed record WaitingMember(string Name, string Run, IReadOnlyList<string> JoinUrls, bool StaysLearner,
+internal sealed partial record WaitingMember(string Name, string Run, IReadOnlyList<string> JoinUrls, bool StaysLearner,
     string? Obstacle)
 {
     /// <summary>
@@ -20,10 +19,9 @@ internal sealed record WaitingMember(string Name, string Run, IReadOnlyList<stri
     /// </summary>
     public const string Path = "/quorate/founding";
 
-    /// <summary>The member's peer URLs; empty if it runs Quorate 0.3.0, which does not report them.</summary>
     public IReadOnlyList<string> PeerUrls { get; init; } = [];
 
-    /// <summary>Whether the member has data, or has not looked yet. 0.6.0 does not report it.</summary>
+    /// <summary>Whether the member has data, or has not looked yet.</summary>
     public bool MayHaveData { get; init; }
 
     /// <summary>What has kept the member from joining for some seconds, and the remedy; otherwise null.</summary>
@@ -46,44 +44,30 @@ internal sealed record WaitingMember(string Name, string Run, IReadOnlyList<stri
     {
         try
         {
-            using JsonDocument document = JsonDocument.Parse(json);
-            JsonElement root = document.RootElement;
-            return new WaitingMember(Text("name"), Text("run"), Text("join").Split(','), root.GetProperty("learner").GetBoolean(),
-                root.GetProperty("obstacle").GetString())
-            {
-                PeerUrls = Optional("peers")?.Split(',', StringSplitOptions.RemoveEmptyEntries) ?? [],
-                MayHaveData = root.TryGetProperty("mayHaveData", out JsonElement data) && data.GetBoolean(),
-                Problem = Optional("problem"),
-                OtherData = Optional("otherData"),
-            };
-
-            string? Optional(string name) => root.TryGetProperty(name, out JsonElement value) ? value.GetString() : null;
-            string Text(string name) => root.GetProperty(name).GetString() ?? "";
+            Body? body = JsonSerializer.Deserialize(json, JsonContext.Default.Body);
+            return body is not { Name: { }, Run: { }, Join: { }, Peers: { } } ? null
+                : new WaitingMember(body.Name, body.Run, body.Join.Split(','), body.Learner, body.Obstacle)
+                {
+                    PeerUrls = body.Peers.Split(',', StringSplitOptions.RemoveEmptyEntries),
+                    MayHaveData = body.MayHaveData,
+                    Problem = body.Problem,
+                    OtherData = body.OtherData,
+                };
         }
-        catch (Exception error) when (error is JsonException or KeyNotFoundException or InvalidOperationException)
+        catch (JsonException)
         {
             return null;
         }
     }
 
-    public string ToJson()
-    {
-        var buffer = new ArrayBufferWriter<byte>();
-        using (var writer = new Utf8JsonWriter(buffer))
-        {
-            writer.WriteStartObject();
-            writer.WriteString("name", Name);
-            writer.WriteString("run", Run);
-            writer.WriteString("join", string.Join(',', JoinUrls));
-            writer.WriteBoolean("learner", StaysLearner);
-            writer.WriteString("obstacle", Obstacle);
-            writer.WriteString("peers", string.Join(',', PeerUrls));
-            writer.WriteBoolean("mayHaveData", MayHaveData);
-            writer.WriteString("problem", Problem);
-            writer.WriteString("otherData", OtherData);
-            writer.WriteEndObject();
-        }
+    public string ToJson() => JsonSerializer.Serialize(new Body(Name, Run, string.Join(',', JoinUrls), StaysLearner, Obstacle,
+        string.Join(',', PeerUrls), MayHaveData, Problem, OtherData), JsonContext.Default.Body);
 
-        return Encoding.UTF8.GetString(buffer.WrittenSpan);
-    }
+    /// <summary>The record as it is sent, with commas between its URLs.</summary>
+    private sealed record Body(string? Name, string? Run, string? Join, bool Learner, string? Obstacle, string? Peers,
+        bool MayHaveData, string? Problem, string? OtherData);
+
+    [JsonSerializable(typeof(Body))]
+    [JsonSourceGenerationOptions(PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase)]
+    private sealed partial class JsonContext : JsonSerializerContext;
 }

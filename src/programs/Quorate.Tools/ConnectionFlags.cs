@@ -2,9 +2,9 @@ using System.Net.Sockets;
 using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
-using Quorate.Transport.Issuing;
-using Quorate.Transport.Proxies;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.Issuing;
+using Quorate.Protocol.Transport.Proxies;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Tools;
 

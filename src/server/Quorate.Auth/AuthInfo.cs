@@ -1,12 +1,9 @@
-using System.ComponentModel;
-
 namespace Quorate.Auth;
 
 /// <summary>
 /// An authenticated user, and the revision of the users and roles at which that user was identified (spec 03 §6.6).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record AuthInfo(string Username, ulong Revision)
+internal sealed record AuthInfo(string Username, ulong Revision)
 {
     /// <summary>
     /// The snapshot of users and roles against which a simple token or a certificate was checked. <c>AuthView.Upholds</c>

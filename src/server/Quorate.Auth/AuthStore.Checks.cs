@@ -5,7 +5,7 @@ using Quorate.Protocol;
 namespace Quorate.Auth;
 
 /// <summary>Checks of permissions (spec 03 §6.6, §6.7). While auth is off, every check passes.</summary>
-public sealed partial class AuthStore
+internal sealed partial class AuthStore
 {
     /// <summary>
     /// Checks that the caller has the root role, and that its token is not outdated by a change of users or roles (see

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Google.Protobuf;
+using Quorate.Auth.Errors;
 using Quorate.Auth.Tokens;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
@@ -8,7 +9,7 @@ using Quorate.Protocol.Authentication;
 namespace Quorate.Auth;
 
 /// <summary>Passwords and tokens (spec 03 §6.3, §6.4).</summary>
-public sealed partial class AuthStore
+internal sealed partial class AuthStore
 {
     private const int MaxPasswordBytes = 72;
 
@@ -41,23 +42,6 @@ public sealed partial class AuthStore
         return hasSameCost && Encoding.UTF8.GetByteCount(password) <= MaxPasswordBytes && Matches(password, hash)
             ? stored.ToBase64()
             : HashPassword(password);
-    }
-
-    /// <summary>Checks a password, and returns the auth revision at which it was correct. This is slow on purpose.</summary>
-    public ulong CheckPassword(string name, string password) => CheckPassword(name, password, null).Revision;
-
-    /// <summary>
-    /// Checks a password for a login that may be repeated because users or roles have changed meanwhile. If the previous attempt
-    /// has matched the same stored hash, the slow comparison is skipped.
-    /// </summary>
-    /// <param name="before">The result of the previous attempt; null for the first.</param>
-    public VerifiedPassword CheckPassword(string name, string password, VerifiedPassword? before)
-    {
-        AuthView view = View;
-        string hash = HashToMatch(view, name);
-        return hash == before?.Hash || Matches(password, hash)
-            ? new VerifiedPassword(view.Revision, hash)
-            : throw EtcdErrors.AuthenticationFailed;
     }
 
     /// <summary>Checks the password of a login, and returns the auth revision at which it was correct.</summary>

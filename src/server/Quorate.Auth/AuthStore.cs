@@ -1,6 +1,6 @@
 using System.Collections.Immutable;
-using System.ComponentModel;
 using Google.Protobuf;
+using Quorate.Auth.Errors;
 using Quorate.Auth.Tokens;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
@@ -13,8 +13,7 @@ namespace Quorate.Auth;
 /// The replicated users and roles, and whether auth is enabled (spec 03 §6). Only the applier thread changes them. Any thread may
 /// read <see cref="View"/>, which is immutable: each change publishes a new one.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial class AuthStore
+internal sealed partial class AuthStore
 {
     /// <summary>The beginning of the names of roles that only store a setting, such as the limit of a tenant.</summary>
     internal const string SettingPrefix = "quorate-";

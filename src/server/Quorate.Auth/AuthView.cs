@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.ComponentModel;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol.Authentication;
 
@@ -8,8 +7,7 @@ namespace Quorate.Auth;
 /// <summary>
 /// An immutable snapshot of all users and roles, and of whether auth is enabled. Only its caches of permissions change.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial record AuthView(
+internal sealed record AuthView(
     bool IsEnabled, ulong Revision, IReadOnlyDictionary<string, User> Users, IReadOnlyDictionary<string, Role> Roles)
 {
     internal const string Root = "root";

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using System.Text;
 using Google.Protobuf;
 using Google.Protobuf.Reflection;
@@ -12,8 +11,7 @@ namespace Quorate.Auth;
 /// invalid byte is represented by two substitutes from the noncharacters U+FDD0 to U+FDDF, which Unicode reserves for internal
 /// use. The database gets the original bytes.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class ForeignText
+internal static class ForeignText
 {
     private const char First = '\ufdd0';
     private const char Last = '\ufddf';

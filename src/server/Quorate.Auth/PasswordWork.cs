@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Quorate.Fairness;
 
 namespace Quorate.Auth;
@@ -8,8 +7,7 @@ namespace Quorate.Auth;
 /// limit, a few dozen logins would stop writes and elections for seconds. The threads have the normal priority, because with a
 /// lower one they would also yield to other programs.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class PasswordWork
+internal static class PasswordWork
 {
     private static readonly int s_most = Math.Max(1, Environment.ProcessorCount - 1);
     private static readonly SemaphoreSlim s_free = new(s_most);

@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Quorate.Mvcc;
 
 /// <summary>
@@ -8,8 +6,7 @@ namespace Quorate.Mvcc;
 /// and of a processor. While no client writes, it takes only the minimum pause that it passes to <c>End</c>. One thread at a time
 /// may use it.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
+internal sealed class BackgroundPace(Keyspace keyspace, TimeProvider time)
 {
     public const int BytesPerStep = 1 << 20;
 

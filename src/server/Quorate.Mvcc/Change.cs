@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Quorate.Mvcc;
 
 /// <summary>A change of one key, as the keyspace passes it to watchers.</summary>
@@ -8,8 +6,7 @@ namespace Quorate.Mvcc;
 /// The key's create revision. It is 0 for a deletion. If it equals the revision of this change, the key was created in that
 /// revision.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record Change(byte[] Key, byte[]? Row, long Created)
+internal sealed record Change(byte[] Key, byte[]? Row, long Created)
 {
     public bool IsDelete => Row is null;
 }

@@ -1,12 +1,9 @@
-using System.ComponentModel;
-
 namespace Quorate.Mvcc;
 
 /// <summary>
 /// What the keyspace needs from the lessor: checking that a lease exists, and tracking which lease each key is attached to.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IKeyLeases
+internal interface IKeyLeases
 {
     /// <summary>
     /// Whether <c>Attach</c> may have ignored a key, because its lease did not exist, since the leases were last loaded. The row

@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Quorate.Mvcc;
 
 /// <summary>A hash of the key-value history, by which members detect differences between their stores.</summary>
@@ -11,5 +9,4 @@ namespace Quorate.Mvcc;
 /// it is the revision of the compaction before that one.
 /// </param>
 /// <param name="HashRevision">The last revision that the hash covers.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct KeyHash(uint Hash, long HashRevision, long CompactRevision, long Revision);
+internal readonly record struct KeyHash(uint Hash, long HashRevision, long CompactRevision, long Revision);

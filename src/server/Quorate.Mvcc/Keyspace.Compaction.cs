@@ -1,7 +1,7 @@
 namespace Quorate.Mvcc;
 
 /// <summary>The public side of compaction. <see cref="CompactionQueue"/> does the work.</summary>
-public sealed partial class Keyspace
+internal sealed partial class Keyspace
 {
     /// <summary>Raised on the applier thread before the history is compacted at a revision.</summary>
     internal event Action<long>? Compacting;

@@ -4,7 +4,7 @@ using Quorate.Protocol;
 namespace Quorate.Mvcc;
 
 /// <summary>Deletions: of a range, alone and inside transactions, and of the keys of a lease.</summary>
-public sealed partial class Keyspace
+internal sealed partial class Keyspace
 {
     private const int DeletedAtOnce = 1024;
 

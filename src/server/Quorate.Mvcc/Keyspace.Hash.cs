@@ -5,7 +5,7 @@ using Quorate.Protocol;
 namespace Quorate.Mvcc;
 
 /// <summary>Hashes by which members compare their histories (spec 03 §4.5, 05 §9).</summary>
-public sealed partial class Keyspace
+internal sealed partial class Keyspace
 {
     /// <summary>Raised on the applier thread when the hash for a compaction is complete.</summary>
     public event Action<KeyHash>? CompactionHashed;

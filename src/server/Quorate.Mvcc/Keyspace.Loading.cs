@@ -6,7 +6,7 @@ namespace Quorate.Mvcc;
 /// Building of the key index from a database, at the start and after a snapshot has replaced the database, and storing it for the
 /// next start.
 /// </summary>
-public sealed partial class Keyspace
+internal sealed partial class Keyspace
 {
     /// <summary>Builds the index again after the database was replaced.</summary>
     public void Reload() => Replace(() => { });

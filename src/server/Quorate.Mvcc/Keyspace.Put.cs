@@ -6,7 +6,7 @@ using Quorate.Protocol;
 namespace Quorate.Mvcc;
 
 /// <summary>Puts, alone and inside transactions (spec 02 §4).</summary>
-public sealed partial class Keyspace
+internal sealed partial class Keyspace
 {
     /// <summary>
     /// Applies a put request. Throws, without a change, if its lease does not exist or if it asks to keep the value or the lease

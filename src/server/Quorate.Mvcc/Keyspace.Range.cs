@@ -6,7 +6,7 @@ using Quorate.Protocol;
 namespace Quorate.Mvcc;
 
 /// <summary>Requests that only read (spec 02 §3, §5). All of these methods are thread-safe.</summary>
-public sealed partial class Keyspace
+internal sealed partial class Keyspace
 {
     /// <summary>
     /// Reads a range of keys on this thread. Throws <see cref="EtcdErrors.Compacted"/> or

@@ -9,7 +9,7 @@ namespace Quorate.Mvcc;
 /// Transactions (spec 02 §5). Comparisons and checks use the state before the transaction. Each operation sees the effects of the
 /// operations before it.
 /// </summary>
-public sealed partial class Keyspace
+internal sealed partial class Keyspace
 {
     /// <summary>Applies a transaction, whose format must be valid. If it throws, nothing has changed.</summary>
     public TxnResponse Txn(TxnRequest request) => (TxnResponse)Complete(Write(request, hasCaller: true));

@@ -8,7 +8,7 @@ namespace Quorate.Mvcc;
 /// <summary>
 /// Counts and sizes of the current keys, mainly for checks before a request is proposed. All these methods are thread-safe.
 /// </summary>
-public sealed partial class Keyspace
+internal sealed partial class Keyspace
 {
     /// <summary>Returns the number of keys in a range. It uses the counts in the index, and does not visit each key.</summary>
     /// <param name="assumed">Distinct keys in the range that count even if they do not exist.</param>

@@ -14,7 +14,7 @@ namespace Quorate.Mvcc;
 /// the client is connected to reads the pairs afterwards, as for a range request. The other members skip the reading, which has
 /// no effect on the store.
 /// </remarks>
-public sealed partial class Keyspace
+internal sealed partial class Keyspace
 {
     private readonly List<NotedRead> _reads = [];
     private readonly RevisionWriter _changes;

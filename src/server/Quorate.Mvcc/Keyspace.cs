@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Quorate.Fairness;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
@@ -10,8 +9,7 @@ namespace Quorate.Mvcc;
 /// A member's key-value store with all its revisions (spec 02). Only the applier thread changes it. Readers use immutable views,
 /// so they never wait for a write. They wait only while a snapshot replaces the store.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial class Keyspace
+internal sealed partial class Keyspace
 {
     private readonly Backend _backend;
     private readonly IKeyLeases _leases;

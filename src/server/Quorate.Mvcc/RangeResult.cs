@@ -1,5 +1,3 @@
-using System.ComponentModel;
-using System.Runtime.InteropServices;
 using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Reading;
@@ -12,12 +10,9 @@ namespace Quorate.Mvcc;
 /// The result of a range request that was read at once. Its rows are not copied: they refer to a view of the database, which
 /// stays open until the result is disposed. The server's own responses are <see cref="LazyResponse"/> objects instead.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed unsafe partial class RangeResult : IDisposable
+internal sealed class RangeResult : IDisposable
 {
     private BackendView? _view;
-    private void* _copy;
-    private bool _isSlow;
 
     /// <param name="planned">
     /// The response to a range request, after its <c>Plan</c> has found the rows. The result takes its own reference to the view
@@ -72,22 +67,5 @@ public sealed unsafe partial class RangeResult : IDisposable
         return response;
     }
 
-    public void Dispose()
-    {
-        if (!_isSlow)
-        {
-            ReleaseView();
-            return;
-        }
-
-        lock (Rows)
-        {
-            Rows.Clear();
-            ReleaseView();
-            NativeMemory.Free(_copy);
-            _copy = null;
-        }
-    }
-
-    private void ReleaseView() => Interlocked.Exchange(ref _view, null)?.Release();
+    public void Dispose() => Interlocked.Exchange(ref _view, null)?.Release();
 }

@@ -33,7 +33,7 @@ internal sealed class SpaceUsageScan
     }
 
     public static KeyRange RangeOf(SpaceRequest request) =>
-        new(request.Prefix.IsEmpty ? [0] : request.Prefix.ToByteArray(), KeyRange.EndOfPrefix(request.Prefix.Span));
+        new(request.Prefix.IsEmpty ? [0] : request.Prefix.ToByteArray(), KeyRanges.EndOfPrefix(request.Prefix.Span));
 
     /// <inheritdoc cref="HistorySizeScan.Step"/>
     /// <exception cref="EtcdException">A received snapshot has interrupted the last attempt.</exception>

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Quorate.CommandLine;
 using Quorate.Proxy.Commands;
 using Quorate.Proxy.Gateway;
@@ -7,8 +6,7 @@ using Quorate.Proxy.Hosting;
 namespace Quorate.Proxy;
 
 /// <summary>The sub-commands "gateway" and "grpc-proxy" of etcd (spec 06 §18, §19).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class ProxyProgram
+internal static class ProxyProgram
 {
     private static readonly SubCommand[] s_commands = [GatewayCommand.Command, GrpcProxyCommand.Command];
 
@@ -20,11 +18,13 @@ public static class ProxyProgram
     {
         SubCommand command = Find(arguments) ?? throw new ArgumentException("no sub-command", nameof(arguments));
         IReadOnlyList<string> words = [.. arguments.Skip(1)];
-        int place = PlaceOfStart(command, words);
+        var known = new FlagSet();
+        command.Declare(known);
+        int place = PlaceOfStart(known, words);
         bool isStart = place >= 0;
-        FlagSet flags = isStart ? command.Flags() : new FlagSet();
-        flags.Add("help", FlagSet.Kind.Boolean, "false", $"help for {(isStart ? "start" : command.Name)}", 'h');
-        string help = isStart ? CommandHelp.OfStart(command, flags) : CommandHelp.OfGroup(command, flags);
+        Flag<bool> wantsHelp = Flag.Boolean("help", $"help for {(isStart ? "start" : command.Name)}", 'h');
+        FlagSet flags = (isStart ? known : new FlagSet()).Add(wantsHelp);
+        string help = command.Help(isStart, flags);
         try
         {
             flags.Parse([.. words.Where((_, index) => index != place)], out _);
@@ -35,7 +35,7 @@ public static class ProxyProgram
             return error.ExitCode;
         }
 
-        if (!isStart || flags.Boolean("help"))
+        if (!isStart || flags.Get(wantsHelp))
         {
             await Console.Out.WriteLineAsync($"{(isStart ? command.Summary : $"{command.Name} related command")}\n\n{help}")
                 .ConfigureAwait(false);
@@ -54,9 +54,8 @@ public static class ProxyProgram
     }
 
     /// <summary>Returns the position of the word "start", which may follow flags; -1 if it is missing.</summary>
-    private static int PlaceOfStart(SubCommand command, IReadOnlyList<string> words)
+    private static int PlaceOfStart(FlagSet known, IReadOnlyList<string> words)
     {
-        FlagSet known = command.Flags();
         for (int index = 0; index < words.Count; index++)
         {
             if (!words[index].StartsWith('-'))

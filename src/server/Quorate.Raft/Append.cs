@@ -1,4 +1,4 @@
-using System.ComponentModel;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Raft;
 
@@ -6,8 +6,7 @@ namespace Quorate.Raft;
 /// A batch to write to the log on disk. The host writes all batches in order. A batch without entries, hard state or snapshot
 /// writes nothing; its messages only wait until the batches before it are durable.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Append
+internal sealed class Append
 {
     public required ulong Id { get; init; }
 

@@ -1,3 +1,6 @@
+using Quorate.Raft.Messages;
+using Quorate.Raft.Replication;
+
 namespace Quorate.Raft;
 
 /// <summary>Configuration changes. They take effect when they are applied, not when they are appended (spec 08 §12.1).</summary>
@@ -9,7 +12,7 @@ namespace Quorate.Raft;
 /// committed, by that proof or otherwise. Without these rules, a candidate that is two changes behind could win with a majority
 /// that has no member in common with the current one, and there would be two leaders.
 /// </remarks>
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     /// <summary>
     /// Returns the reason why a change is not allowed in the present configuration, or null if it is allowed. The leader calls

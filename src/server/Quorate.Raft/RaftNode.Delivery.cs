@@ -1,3 +1,4 @@
+using Quorate.Raft.Messages;
 using Quorate.Raft.Quorum;
 using Quorate.Raft.Replication;
 
@@ -9,7 +10,7 @@ namespace Quorate.Raft;
 /// responses, in fields that etcd leaves empty and ignores. If a follower stays idle although the leader has sent it entries,
 /// these entries are being lost. A follower with a slow disk is not idle, so it causes no change of leader, which would not help.
 /// </summary>
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     /// <summary>
     /// Whether this follower tells its leader that it has nothing to write or apply, which requires

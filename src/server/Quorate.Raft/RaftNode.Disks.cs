@@ -1,4 +1,6 @@
+using Quorate.Raft.Messages;
 using Quorate.Raft.Quorum;
+using Quorate.Raft.Replication;
 
 namespace Quorate.Raft;
 
@@ -7,7 +9,7 @@ namespace Quorate.Raft;
 /// Elections wait longer if votes take long to become durable. So if only the leader's disk is slow, the cluster gets a new
 /// leader; if all disks are slow, it keeps its leader and merely runs more slowly.
 /// </summary>
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     /// <summary>A successor's disk must be this many times as fast as the leader's.</summary>
     private const int FasterDisk = 4;

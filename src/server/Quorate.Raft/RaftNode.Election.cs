@@ -1,4 +1,6 @@
+using Quorate.Raft.Messages;
 using Quorate.Raft.Quorum;
+using Quorate.Raft.Replication;
 using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Raft;
@@ -13,7 +15,7 @@ namespace Quorate.Raft;
 /// (Raft §5.4.1). Without that refusal, a new leader would overwrite acknowledged writes. Pre-votes and timeouts only decide when
 /// an election begins, so these two properties do not depend on them.
 /// </remarks>
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     private static ReadOnlySpan<byte> CampaignTransfer => "CampaignTransfer"u8;
 

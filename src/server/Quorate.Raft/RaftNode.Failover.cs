@@ -1,3 +1,5 @@
+using Quorate.Raft.Messages;
+
 namespace Quorate.Raft;
 
 /// <summary>
@@ -5,7 +7,7 @@ namespace Quorate.Raft;
 /// wrong. The report therefore only starts a pre-vote, and members that still hear from the leader ignore pre-votes. So a healthy
 /// leader is replaced only if a majority has lost it.
 /// </summary>
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     /// <summary>
     /// The id of the leader whose reported end made this member start its last campaign; 0 if that campaign had another cause.

@@ -1,9 +1,10 @@
+using Quorate.Raft.Messages;
 using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Raft;
 
 /// <summary>Takes proposals: the leader appends them to its log, and a follower forwards them to the leader.</summary>
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     /// <summary>
     /// Whether this member knows a leader to forward proposals to, or is itself a leader that is neither handing over nor being

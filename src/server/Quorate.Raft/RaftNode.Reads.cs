@@ -1,4 +1,6 @@
 using System.Buffers.Binary;
+using Quorate.Raft.Messages;
+using Quorate.Raft.Replication;
 
 namespace Quorate.Raft;
 
@@ -15,7 +17,7 @@ namespace Quorate.Raft;
 /// leader existed when it began. Without that confirmation, a leader that is cut off would serve old values while its successor
 /// accepts writes. The argument uses no clocks.
 /// </remarks>
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     private readonly Queue<Message> _postponedReads = [];
     private readonly Queue<(Message Request, ulong Index)> _pendingReads = [];

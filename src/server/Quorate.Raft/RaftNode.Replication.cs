@@ -1,3 +1,6 @@
+using Quorate.Raft.Log;
+using Quorate.Raft.Messages;
+using Quorate.Raft.Replication;
 using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Raft;
@@ -10,7 +13,7 @@ namespace Quorate.Raft;
 /// far as its log is known to match: to the last entry of the append, or to the index in a heartbeat, which the leader has
 /// limited for it. Without that limit, it could apply an entry that is never committed.
 /// </remarks>
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     /// <summary>
     /// The last append that this member has accepted as a follower: the leader's term, and the index at which that append ended.

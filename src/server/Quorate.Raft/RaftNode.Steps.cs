@@ -1,7 +1,10 @@
+using Quorate.Raft.Messages;
+using Quorate.Raft.Replication;
+
 namespace Quorate.Raft;
 
 /// <summary>How each role handles messages (spec 08 §4).</summary>
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     /// <summary>
     /// Handles a message from the network. Drops message types that members must not send to each other, and forwarded proposals

@@ -1,5 +1,7 @@
-using System.ComponentModel;
+using Quorate.Raft.Log;
+using Quorate.Raft.Messages;
 using Quorate.Raft.Quorum;
+using Quorate.Raft.Replication;
 using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Raft;
@@ -25,8 +27,7 @@ namespace Quorate.Raft;
 /// it never creates two different entries with the same index and term.
 /// </para>
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial class RaftNode
+internal sealed partial class RaftNode
 {
     private readonly RaftOptions _options;
     private readonly RaftLog _log;

@@ -1,10 +1,9 @@
-using System.ComponentModel;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Raft;
 
 /// <summary>Settings of the core (spec 08 §2).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record RaftOptions
+internal sealed record RaftOptions
 {
     /// <summary>The id of this member. It must not be 0 or one of the two highest numbers.</summary>
     public required ulong Id { get; init; }

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace Quorate.Raft;
 
 /// <summary>The role of a member in the current term.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum RaftRole
+internal enum RaftRole
 {
     Follower = 0,
     Candidate = 1,

@@ -1,4 +1,4 @@
-using System.ComponentModel;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Raft;
 
@@ -7,8 +7,7 @@ namespace Quorate.Raft;
 /// acknowledges it through <see cref="RaftNode.Appended"/>. It applies the committed entries and acknowledges them through
 /// <see cref="RaftNode.Applied"/>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Ready
+internal sealed class Ready
 {
     /// <summary>The role or the leader changed.</summary>
     public bool SoftStateChanged { get; init; }

@@ -1,9 +1,9 @@
-using Quorate.Server.Operations.Metrics;
+using Quorate.Diagnostics.Metrics;
 
-namespace Quorate.Server.Operations;
+namespace Quorate.Replication;
 
 /// <summary>Metrics of client traffic and of peers (spec 06 §15.4). Labels contain ids in hexadecimal.</summary>
-public sealed partial class MemberMetrics
+internal sealed partial class MemberMetrics
 {
     private LabeledFamily<Counter>? _peerSent;
     private LabeledFamily<Counter>? _peerReceived;

@@ -1,9 +1,9 @@
-using Quorate.Server.Operations.Metrics;
+using Quorate.Diagnostics.Metrics;
 
-namespace Quorate.Server.Operations;
+namespace Quorate.Replication;
 
 /// <summary>Metrics of consensus, requests and health (spec 06 §15.2).</summary>
-public sealed partial class MemberMetrics
+internal sealed partial class MemberMetrics
 {
     private const int RequestBuckets = 14;
     private const int ApplyBuckets = 20;

@@ -1,9 +1,9 @@
-using Quorate.Server.Operations.Metrics;
+using Quorate.Diagnostics.Metrics;
 
-namespace Quorate.Server.Operations;
+namespace Quorate.Replication;
 
 /// <summary>Metrics of the log, the database, keys, watches and leases (spec 06 §15.3, §15.7).</summary>
-public sealed partial class MemberMetrics
+internal sealed partial class MemberMetrics
 {
     private static readonly double[] s_disk = Histogram.Doubling(0.001, 14);
     private static readonly double[] s_transfer = Histogram.Doubling(0.1, 10);

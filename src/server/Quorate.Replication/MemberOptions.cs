@@ -1,19 +1,15 @@
-using System.ComponentModel;
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
-using Quorate.Replication;
 using Quorate.Replication.Health;
 using Quorate.Replication.Membership;
-using Quorate.Server.Logging;
-using Quorate.Server.Membership;
-using Quorate.Server.Operations;
+using Quorate.Replication.Peers;
 using Quorate.Storage.Files;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication;
 
 /// <summary>The settings of one member. Those that etcd has too default to etcd's values (spec 06).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial record MemberOptions
+internal sealed record MemberOptions
 {
     private static readonly HeapPlan s_noPlan = new();
 

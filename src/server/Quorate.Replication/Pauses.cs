@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication;
 
 /// <summary>Delays for code that also runs under the simulator's virtual time.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class Pauses
+internal static class Pauses
 {
     /// <summary>
     /// Like <see cref="Task.Delay(TimeSpan, TimeProvider, CancellationToken)"/>, but a cancelled wait continues on the thread

@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using Google.Protobuf.Collections;
 using Quorate.Protocol;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication;
 
 /// <summary>Estimates, as etcd does, how many bytes a request adds to the database (spec 03 §5.2).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class Quota
+internal static class Quota
 {
     private const long PutOverhead = 256;
     private const long LeaseCost = 64;

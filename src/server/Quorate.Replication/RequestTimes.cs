@@ -1,14 +1,12 @@
 using System.Collections.Concurrent;
-using System.ComponentModel;
+using Quorate.Diagnostics.Metrics;
 using Quorate.Protocol;
 using Quorate.Replication.Metrics;
-using Quorate.Server.Operations.Metrics;
 
-namespace Quorate.Server.Operations;
+namespace Quorate.Replication;
 
 /// <summary>Durations of whole requests, including consensus, by request type (spec 06 §15.2; since 3.7).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class RequestTimes(MemberMetrics metrics)
+internal sealed class RequestTimes(MemberMetrics metrics)
 {
     private readonly ConcurrentDictionary<(string Type, bool IsSuccess), Histogram> _others = new();
     private readonly Histogram _puts = metrics.RequestTimes("Put", true);

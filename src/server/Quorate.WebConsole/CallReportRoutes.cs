@@ -37,7 +37,7 @@ internal static class CallReportRoutes
                 [.. held.Calls.Select(each => CallerResourceReport.CellsOf(each.Member, each.Call, isHex: false))], limit),
             ["highlights"] = HealthVerdictJson.Texts(report.Highlights(isHex: false)),
             ["notes"] = HealthVerdictJson.Texts(
-                [.. units, .. report.Notes(window), .. held.NotesOnVersions(), .. held.NotesOnHolders(), .. held.NotesOnCalls()]),
+                [.. units, .. report.Notes(window), .. held.NotesOnHolders(), .. held.NotesOnCalls()]),
         };
     }
 

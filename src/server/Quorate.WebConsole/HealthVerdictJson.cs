@@ -9,25 +9,6 @@ namespace Quorate.WebConsole;
 /// </summary>
 internal static class HealthVerdictJson
 {
-    /// <summary>
-    /// Returns the JSON for /quorate/verdict. There a member counts as up unless it is down or has never started, so one that
-    /// only lags is up.
-    /// </summary>
-    public static JsonObject Of(ClusterVerdict verdict) => Of(verdict, member =>
-    {
-        var json = new JsonObject
-        {
-            ["id"] = $"{member.Id}",
-            ["isUp"] = member.Condition is not (MemberCondition.Down or MemberCondition.Unstarted),
-        };
-        if (member.LastContact is { } silence)
-        {
-            json["lastContactSeconds"] = Math.Round(silence.TotalSeconds, 3);
-        }
-
-        return json;
-    });
-
     public static JsonObject Of(ClusterVerdict verdict, Func<MemberObservation, JsonObject> describe) => new()
     {
         ["summary"] = verdict.Summary,

@@ -2,7 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Quorate.Client.Connections;
 using Quorate.Client.Telemetry;
-using Quorate.Transport.NameResolution;
+using Quorate.Protocol.Transport.NameResolution;
 
 namespace Quorate.Client.Tests;
 

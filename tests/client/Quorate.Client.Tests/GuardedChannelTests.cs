@@ -7,8 +7,8 @@ using Grpc.Core;
 using Quorate.Client.Receiving;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
+using Quorate.Protocol.Transport;
 using Quorate.Tests.Pooling;
-using Quorate.Transport;
 
 namespace Quorate.Client.Tests;
 

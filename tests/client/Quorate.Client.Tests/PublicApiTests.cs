@@ -1,9 +1,6 @@
 namespace Quorate.Client.Tests;
 
-/// <summary>
-/// The public API is listed in PublicApi.txt, so that additions show in a diff. NuGet package validation separately checks that
-/// no released API is removed.
-/// </summary>
+/// <summary>The public API is listed in PublicApi.txt, so that every change shows in a diff.</summary>
 public sealed class PublicApiTests
 {
     [Theory]

@@ -1,14 +1,16 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Hosting;
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
+using Quorate.Protocol.Transport;
+using Quorate.Replication;
+using Quorate.Replication.Running;
 using Quorate.Server.Api;
-using Quorate.Server.Hosting;
-using Quorate.Server.Logging;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Peers;
-using Quorate.Server.Replication;
 
 namespace Quorate.Client.Tests;
 

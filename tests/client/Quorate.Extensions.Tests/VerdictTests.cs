@@ -1,11 +1,10 @@
 namespace Quorate.Extensions.Tests;
 
 /// <summary>
-/// Tests how a real cluster reports the health of its members: to the client library, in metrics and over HTTP.
+/// Tests how a real cluster reports the health of its members: to the client library and in metrics.
 /// </summary>
 public sealed class VerdictTests
 {
-    /// <summary>The HTTP endpoints /metrics and /quorate/verdict must report the stopped member too.</summary>
     [Fact]
     public async Task GetVerdictAsync_reports_a_stopped_member()
     {
@@ -27,6 +26,6 @@ public sealed class VerdictTests
         Assert.NotNull(stopped.LastContact);
         await ShowsAsync("/metrics", "\nquorate_cluster_failure_tolerance 0\n");
         await ShowsAsync("/metrics", "\nquorate_cluster_concerns{kind=\"member_down\"} 1\n");
-        await ShowsAsync("/quorate/verdict", "\"command\":\"etcdctl member replace member2\"");
+        Assert.Contains(after.Concerns, concern => concern.Command == "etcdctl member replace member2");
     }
 }

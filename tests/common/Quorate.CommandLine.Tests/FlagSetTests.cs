@@ -90,7 +90,7 @@ public sealed class FlagSetTests
     [InlineData(FlagSet.Kind.Bytes, "0x1b", 27)]
     [InlineData(FlagSet.Kind.Seconds, "5m", 300)]
     [InlineData(FlagSet.Kind.Seconds, "0x1d", 29)]
-    public void A_flag_that_counts_bytes_or_seconds_takes_units_and_Go_integers(FlagSet.Kind kind, string text, long expected)
+    internal void A_flag_that_counts_bytes_or_seconds_takes_units_and_Go_integers(FlagSet.Kind kind, string text, long expected)
     {
         FlagSet flags = new FlagSet().Add("amount", kind, "0", "");
         flags.Parse(["--amount", text], out _);

@@ -1,3 +1,5 @@
+using Quorate.Protocol.GoSyntax;
+
 namespace Quorate.Protocol.Tests;
 
 public sealed class DurationTests

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Quorate.Etcdctl.Diagnosis;
-using Quorate.Transport.Proxies;
+using Quorate.Protocol.Transport.Proxies;
 
 namespace Quorate.Tools.Tests;
 

@@ -40,7 +40,7 @@ public sealed class ImportFileTests
     [Theory]
     [InlineData("utf-8", true)]
     [InlineData("utf-16", true)]
-    [InlineData("utf-16", false)]
+    [InlineData("utf-8", false)]
     [InlineData("utf-16BE", true)]
     [InlineData("utf-32", true)]
     public void A_file_is_read_as_editors_save_it(string name, bool hasMark)
@@ -173,5 +173,6 @@ public sealed class ImportFileTests
     }
 
     private static ImportFile Parse(string text, Encoding encoding) =>
-        ImportParser.Parse(new MemoryStream(encoding.GetBytes(text.Replace('\'', '"'))));
+        ImportParser.Parse(new MemoryStream(encoding.GetBytes(
+            (encoding is UTF8Encoding || text.StartsWith('\ufeff') ? "" : "\ufeff") + text.Replace('\'', '"'))));
 }

@@ -98,7 +98,6 @@ public sealed class MemberCommandTests : IAsyncLifetime
     [Theory]
     [InlineData("1.2.0", "1a2b3c4d", "simple", "3.5.30   1.2.0+1a2b3c4d\n")]
     [InlineData("1.2.0", "", "simple", "3.5.30   1.2.0\n")]
-    [InlineData("", "", "simple", "3.5.30   0.3.0\n")]
     [InlineData("1.2.0", "1a2b3c4d", "json", "\"3.5.30\",\"quorateVersion\":\"1.2.0\",\"quorateCommit\":\"1a2b3c4d\"}")]
     [InlineData("1.2.0", "1a2b3c4d", "fields", "\"QuorateVersion\" : \"1.2.0\"\n\"QuorateCommit\" : \"1a2b3c4d\"\n")]
     public async Task Member_status_shows_the_build_of_Quorate(string version, string commit, string format, string shown)

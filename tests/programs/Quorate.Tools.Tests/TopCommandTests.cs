@@ -124,7 +124,7 @@ public sealed class TopCommandTests : IAsyncDisposable
     [Fact]
     public async Task Holders_and_keys_are_summed_and_the_first_view_names_what_stands_out()
     {
-        await _cluster.AddAsync(Everything("ann", "10.0.0.1"), Everything("ann", "10.0.0.1"), Response(60));
+        await _cluster.AddAsync(Everything("ann", "10.0.0.1"), Everything("ann", "10.0.0.1"));
         Assert.Contains("""
             Hottest key: ann (90% of calls)
             Most failed compare-and-swaps: ann at 10.0.0.1 (2/s)
@@ -136,7 +136,6 @@ public sealed class TopCommandTests : IAsyncDisposable
             USER  HOST      CONNS  CALLS  STREAMS  LEASES  WATCHERS  LAGGING
             ann   10.0.0.1  800    0      0        6       0         2
 
-            m3 runs an earlier release, which reports no keys, holders or running calls.
             4 of 10 leases have no known holder.
             """, await _cluster.RunAsync("top --by=holder"));
         Assert.Contains("\"connections\":800,", await _cluster.RunAsync("top --by=holder -w json"));
@@ -198,6 +197,7 @@ public sealed class TopCommandTests : IAsyncDisposable
         DurationMs = seconds * 1000,
         Total = new Load { Calls = callers.Sum(caller => caller.Load.Calls) },
         Callers = { callers },
+        Held = new HeldResources(),
     };
 
     /// <summary>Has a name in each place that can have one.</summary>

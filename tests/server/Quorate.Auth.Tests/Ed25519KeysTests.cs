@@ -1,6 +1,7 @@
 using System.Buffers.Text;
 using System.Security.Cryptography;
 using System.Text;
+using Quorate.Auth.Errors;
 using Quorate.Auth.Tokens;
 
 namespace Quorate.Auth.Tests;

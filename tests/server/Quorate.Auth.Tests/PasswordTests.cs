@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Quorate.Auth.Errors;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
 

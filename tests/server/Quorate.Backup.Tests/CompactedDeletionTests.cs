@@ -1,7 +1,7 @@
 using Quorate.Backup.Offline;
 using Quorate.Backup.Restore;
+using Quorate.Diagnostics.Logging;
 using Quorate.Mvcc.Backing;
-using Quorate.Server.Logging;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
 

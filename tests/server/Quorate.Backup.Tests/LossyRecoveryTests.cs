@@ -2,8 +2,8 @@ using Quorate.Backup.Offline;
 using Quorate.Backup.Recovery;
 using Quorate.Client;
 using Quorate.Replication.Recovering;
+using Quorate.Replication.Starting;
 using Quorate.Server.Hosting;
-using Quorate.Server.Replication;
 
 namespace Quorate.Backup.Tests;
 

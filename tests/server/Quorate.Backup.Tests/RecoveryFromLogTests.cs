@@ -3,9 +3,9 @@ using Quorate.Backup.Recovery;
 using Quorate.Backup.Restore;
 using Quorate.Client;
 using Quorate.Etcdutl.Commands;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
 using Quorate.Server.Hosting;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Backup.Tests;
 

@@ -3,8 +3,8 @@ using System.Net.Sockets;
 using System.Text;
 using Quorate.Backup.Recovery;
 using Quorate.Protocol;
-using Quorate.Server.Membership;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.Tls;
+using Quorate.Replication.Membership;
 
 namespace Quorate.Backup.Tests;
 

@@ -1,6 +1,6 @@
+using Quorate.Diagnostics.Logging;
 using Quorate.Fairness;
 using Quorate.Http.Http2;
-using Quorate.Server.Logging;
 using Quorate.Tests.Pooling;
 using static Quorate.Http.Tests.Calls;
 

@@ -1,8 +1,8 @@
 using System.Net;
 using Microsoft.AspNetCore.Connections;
+using Quorate.Diagnostics.Logging;
 using Quorate.Fairness;
 using Quorate.Http.Listening;
-using Quorate.Server.Logging;
 
 namespace Quorate.Http.Tests;
 

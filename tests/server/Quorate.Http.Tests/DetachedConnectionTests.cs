@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
@@ -12,10 +13,8 @@ using Quorate.Http.Hosting;
 using Quorate.Http.Http2;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
-using Quorate.Server.Hosting;
-using Quorate.Server.Logging;
-using Quorate.Server.Security;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Http.Tests;
 

@@ -5,7 +5,7 @@ using System.Runtime.InteropServices;
 using System.Text;
 using Quorate.Http.Http2;
 using Quorate.Http.Listening;
-using Quorate.Server.Hosting;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Http.Tests;
 

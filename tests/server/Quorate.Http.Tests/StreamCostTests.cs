@@ -1,9 +1,9 @@
 using System.Runtime.ExceptionServices;
+using Quorate.Diagnostics.Logging;
 using Quorate.Fairness;
 using Quorate.Http.Listening;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
-using Quorate.Server.Logging;
 using static Quorate.Http.Tests.Calls;
 
 namespace Quorate.Http.Tests;

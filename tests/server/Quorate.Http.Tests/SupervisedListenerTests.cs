@@ -2,10 +2,10 @@ using System.Net;
 using System.Threading.Channels;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Time.Testing;
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Http.Listening;
-using Quorate.Server.Logging;
 
 namespace Quorate.Http.Tests;
 

@@ -90,7 +90,7 @@ public sealed class LargeDeletionTests : IDisposable
             {
                 ByteString prefix = Bytes($"{number:D2}");
                 (ByteString key, ByteString end) = skipped > 0 ? (Bytes($"{number:D2}{skipped}"), Bytes($"{number:D2}:"))
-                    : (prefix, ByteString.CopyFrom(KeyRange.EndOfPrefix(prefix.Span)));
+                    : (prefix, ByteString.CopyFrom(KeyRanges.EndOfPrefix(prefix.Span)));
                 stream.Create(new WatchCreateRequest { Key = key, RangeEnd = end, StartRevision = next });
             }
         }

@@ -279,7 +279,7 @@ public sealed class StressTests : IDisposable
             stream.Create(new WatchCreateRequest
             {
                 Key = Google.Protobuf.ByteString.CopyFrom(key),
-                RangeEnd = Google.Protobuf.ByteString.CopyFrom(prefix.Length == 0 ? [0] : KeyRange.EndOfPrefix(key)),
+                RangeEnd = Google.Protobuf.ByteString.CopyFrom(prefix.Length == 0 ? [0] : KeyRanges.EndOfPrefix(key)),
                 StartRevision = next,
             });
             bool isCancelled = false;

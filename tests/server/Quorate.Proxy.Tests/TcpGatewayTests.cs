@@ -2,8 +2,8 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using Quorate.Client.Connections;
+using Quorate.Diagnostics.Logging;
 using Quorate.Proxy.Gateway;
-using Quorate.Server.Logging;
 
 namespace Quorate.Proxy.Tests;
 

@@ -1,4 +1,6 @@
+using Quorate.Raft.Messages;
 using Quorate.Raft.Quorum;
+using Quorate.Raft.Verification;
 
 namespace Quorate.Raft.Tests;
 

@@ -1,3 +1,6 @@
+using Quorate.Raft.Replication;
+using Quorate.Raft.Verification;
+
 namespace Quorate.Raft.Tests;
 
 /// <summary>
@@ -28,7 +31,7 @@ public sealed class ProgressTests
     [InlineData(ProgressState.Probe, 0, 2, 1, 1, true, 1)]
     [InlineData(ProgressState.Probe, 0, 1, 0, 0, true, 1)]
     [InlineData(ProgressState.Probe, 5, 10, 9, 2, true, 6)]
-    public void A_rejected_append_lowers_the_next_index_but_keeps_it_above_the_match_index(
+    internal void A_rejected_append_lowers_the_next_index_but_keeps_it_above_the_match_index(
         ProgressState state, ulong match, ulong next, ulong rejected, ulong hint, bool isGenuine, ulong expected)
     {
         Progress progress = state == ProgressState.Probe ? Probe(match, next) : Replicate(match, next);

@@ -74,7 +74,7 @@ public sealed class QuorumTests
     [InlineData("1,2,3", "2,3,4", "yyn_", VoteResult.Pending)]
     [InlineData("1,2,3", "2,3,4", "yyny", VoteResult.Won)]
     [InlineData("1,2,3", "2,3,4", "yynn", VoteResult.Lost)]
-    public void A_joint_quorum_elects_only_with_both_majorities(string left, string right, string answers, VoteResult expected)
+    internal void A_joint_quorum_elects_only_with_both_majorities(string left, string right, string answers, VoteResult expected)
     {
         Dictionary<ulong, bool> votes = [];
         for (int i = 0; i < answers.Length; i++)

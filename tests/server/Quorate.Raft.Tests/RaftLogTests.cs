@@ -1,3 +1,7 @@
+using Quorate.Raft.Log;
+using Quorate.Raft.Messages;
+using Quorate.Raft.Verification;
+
 namespace Quorate.Raft.Tests;
 
 /// <summary>

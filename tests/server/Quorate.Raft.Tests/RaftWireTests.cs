@@ -1,4 +1,5 @@
 using System.Text;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Raft.Tests;
 
@@ -13,7 +14,7 @@ public sealed class RaftWireTests
 
     private const string Tail = "4a0a12080a0228001000180050005800";
 
-    public static TheoryData<string, Message> Captured => new()
+    private static readonly Dictionary<string, Message> s_captured = new()
     {
         {
             $"0811{Head}2002280130034000{Tail}",
@@ -51,10 +52,13 @@ public sealed class RaftWireTests
         },
     };
 
+    public static TheoryData<string> Captured => [.. s_captured.Keys];
+
     [Theory]
     [MemberData(nameof(Captured))]
-    public void Messages_are_encoded_and_decoded_as_in_etcd_3_5(string hex, Message message)
+    public void Messages_are_encoded_and_decoded_as_in_etcd_3_5(string hex)
     {
+        Message message = s_captured[hex];
         Assert.Equal(hex, Convert.ToHexStringLower(RaftWire.Encode(message)));
         Assert.Equal(message.ToString(), RaftWire.DecodeMessage(Convert.FromHexString(hex)).ToString());
     }

@@ -1,3 +1,6 @@
+using Quorate.Raft.Log;
+using Quorate.Raft.Messages;
+
 namespace Quorate.Raft.Tests;
 
 /// <summary>Tests restarts after a crash that has kept the entries of the last write, and lost its commit index.</summary>

@@ -1,7 +1,7 @@
 namespace Quorate.Simulation.Disks;
 
 /// <summary>The ways in which a file system call can fail.</summary>
-public enum CallFailure
+internal enum CallFailure
 {
     /// <summary>EIO, which any file system call can return.</summary>
     InputOutput,

@@ -3,7 +3,7 @@ namespace Quorate.Simulation.Disks;
 /// <summary>
 /// What a crash does to unsynced writes. Each sector is lost or kept as a whole, so a larger write can be torn.
 /// </summary>
-public enum CrashLoss
+internal enum CrashLoss
 {
     /// <summary>All unsynced writes are lost.</summary>
     All,

@@ -5,7 +5,7 @@ namespace Quorate.Simulation.Disks;
 /// makes its file names durable. The random seed decides which unsynced changes a crash loses. As on Linux, a process crash syncs
 /// nothing. Also as on Linux, data that one sync failed to write is not written by later syncs. Not thread-safe.
 /// </summary>
-public sealed class SimulatedDisk(int seed)
+internal sealed class SimulatedDisk(int seed)
 {
     private readonly Random _random = new(seed);
     private readonly List<NameChange> _unsyncedNames = [];

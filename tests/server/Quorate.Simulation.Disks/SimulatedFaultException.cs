@@ -1,4 +1,4 @@
 namespace Quorate.Simulation.Disks;
 
 /// <summary>A disk operation failed because the disk is full or broken.</summary>
-public class SimulatedFaultException(string message) : IOException(message);
+internal class SimulatedFaultException(string message) : IOException(message);

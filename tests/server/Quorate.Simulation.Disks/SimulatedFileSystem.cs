@@ -6,7 +6,7 @@ namespace Quorate.Simulation.Disks;
 /// The file system of a <see cref="SimulatedDisk"/>, as one process sees it. Once that process has crashed, every call on this
 /// object throws a <see cref="SimulatedCrashException"/>.
 /// </summary>
-public sealed class SimulatedFileSystem : IFileSystem
+internal sealed class SimulatedFileSystem : IFileSystem
 {
     private readonly SimulatedDisk _disk;
     private readonly int _incarnation;

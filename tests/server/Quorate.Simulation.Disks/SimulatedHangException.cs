@@ -1,4 +1,4 @@
 namespace Quorate.Simulation.Disks;
 
 /// <summary>Stands for a file system call that never returns.</summary>
-public sealed class SimulatedHangException(string operation) : SimulatedFaultException($"{operation}: it hangs");
+internal sealed class SimulatedHangException(string operation) : SimulatedFaultException($"{operation}: it hangs");

@@ -5,7 +5,7 @@ namespace Quorate.Simulation.Histories;
 /// their responses, and two conditions are checked. Every response must agree with the key-value store's content at its revision.
 /// An operation that completed before another one started must come first.
 /// </summary>
-public static class HistoryChecker
+internal static class HistoryChecker
 {
     /// <param name="operations">The operations, ordered by their start time.</param>
     /// <param name="changes">The store's changes, ordered by revision. The value of a deletion is null.</param>

@@ -6,7 +6,7 @@ namespace Quorate.Simulation.Histories;
 /// not trust the revisions in responses. It uses only the revisions of stored values, to order the writes and to evaluate
 /// conditional puts.
 /// </summary>
-public static class Linearizability
+internal static class Linearizability
 {
     /// <param name="operations">The operations of all clients. Reads that were not requested as linearizable are ignored.</param>
     /// <param name="changes">All puts and deletions that were applied. They show whether an unanswered write took effect.</param>

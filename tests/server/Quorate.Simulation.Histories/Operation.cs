@@ -3,7 +3,7 @@ namespace Quorate.Simulation.Histories;
 /// <summary>
 /// A client's request and its outcome. Each value is written only once in a run, so a value identifies its write.
 /// </summary>
-public sealed class Operation
+internal sealed class Operation
 {
     public required int Client { get; init; }
 

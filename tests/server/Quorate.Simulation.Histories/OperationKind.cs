@@ -1,6 +1,6 @@
 namespace Quorate.Simulation.Histories;
 
-public enum OperationKind
+internal enum OperationKind
 {
     Put,
     PutIfUnchanged,

@@ -1,6 +1,4 @@
 using System.Globalization;
-using Quorate.Server.Replication;
-using Quorate.Simulation.Network;
 using Quorate.Simulation.Reporting;
 using Quorate.Simulation.Runs;
 
@@ -84,14 +82,6 @@ while (words.TryDequeue(out string? word))
             Console.Error.WriteLine(Usage);
             return 2;
     }
-}
-
-// The defaults exist for released programs. One that the simulator inherited would hide a feature from every run.
-if (Array.Find(typeof(SimulatedTransport).GetInterfaceMap(typeof(IPeerTransport)).TargetMethods,
-    each => each.DeclaringType!.IsInterface) is { } inherited)
-{
-    Console.Error.WriteLine($"{nameof(SimulatedTransport)} must implement {inherited.Name}");
-    return 2;
 }
 
 if (options.Seed != 0)

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using System.Text;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;

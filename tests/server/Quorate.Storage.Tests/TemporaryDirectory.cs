@@ -1,7 +1,7 @@
 namespace Quorate.Storage.Tests;
 
 /// <summary>A temporary directory that is deleted when it is disposed.</summary>
-public sealed class TemporaryDirectory : IDisposable
+internal sealed class TemporaryDirectory : IDisposable
 {
     public string Path { get; } = Directory.CreateTempSubdirectory("quorate-storage-").FullName;
 

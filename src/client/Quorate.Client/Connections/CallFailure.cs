@@ -4,8 +4,8 @@ using System.Text;
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Protocol;
-using Quorate.Transport;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Client.Connections;
 
@@ -13,8 +13,8 @@ namespace Quorate.Client.Connections;
 internal static class CallFailure
 {
     /// <summary>
-    /// The HTTP/2 error code HTTP_1_1_REQUIRED (RFC 9113 §7). A member of 0.6.0 that still waits to join a cluster (--join)
-    /// refuses HTTP/2 connections with it.
+    /// The HTTP/2 error code HTTP_1_1_REQUIRED (RFC 9113 §7). A member's ports for peers and metrics, which speak only HTTP/1.1,
+    /// refuse a connection with it.
     /// </summary>
     private const long Http11Required = 0xd;
 

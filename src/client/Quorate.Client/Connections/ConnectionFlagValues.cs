@@ -1,6 +1,6 @@
 using System.Security.Authentication;
-using Quorate.Transport;
-using Quorate.Transport.Proxies;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Proxies;
 
 namespace Quorate.Client.Connections;
 

@@ -1,4 +1,3 @@
-using Quorate.Protocol;
 using Quorate.Protocol.GoSyntax;
 
 namespace Quorate.Client.Connections;

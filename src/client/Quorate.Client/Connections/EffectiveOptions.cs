@@ -1,4 +1,4 @@
-using Quorate.Transport.Issuing;
+using Quorate.Protocol.Transport.Issuing;
 
 namespace Quorate.Client.Connections;
 

@@ -1,3 +1,5 @@
+using Quorate.Protocol;
+
 namespace Quorate.Client.Connections;
 
 /// <summary>
@@ -11,16 +13,11 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
     Action<Endpoint> changed,
     CancellationToken disposed)
 {
-    /// <summary>
-    /// The most times that <see cref="Backoff"/> doubles. Failed endpoints, learners and members without a leader are then still
-    /// checked every few seconds, so they are used again soon after they can serve.
-    /// </summary>
-    private const int MaxBackoffDoublings = 3;
-
     /// <summary>How long a call waits for its response before the client checks the health of its connection.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan s_firstBackoff = TimeSpan.FromMilliseconds(500);
+    private static readonly TimeSpan s_longestBackoff = TimeSpan.FromSeconds(4);
     private static readonly TimeSpan s_longestCheck = TimeSpan.FromHours(1);
 
     /// <summary>
@@ -88,7 +85,7 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
     /// The pause before a degraded or failed endpoint is checked again while others are ready. It doubles with each failure in a
     /// row, from 0.5 to 4 s.
     /// </summary>
-    public TimeSpan Backoff => s_firstBackoff * (1 << Math.Clamp(_failures - 1, 0, MaxBackoffDoublings));
+    public TimeSpan Backoff => DoublingPause.At(_failures - 1, s_longestBackoff, s_firstBackoff);
 
     /// <summary>
     /// Checks the member's health and updates the state, connecting first if necessary. Concurrent callers share one check. The

@@ -1,8 +1,8 @@
 using System.Net;
 using System.Net.Sockets;
 using DnsClient;
+using Quorate.Protocol.Transport;
 using Quorate.Protocol.Verdicts;
-using Quorate.Transport;
 
 namespace Quorate.Client.Connections;
 

@@ -5,9 +5,9 @@ using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Quorate.Client.Connections;
 using Quorate.Client.Receiving;
-using Quorate.Transport;
-using Quorate.Transport.NameResolution;
-using Quorate.Transport.Proxies;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.NameResolution;
+using Quorate.Protocol.Transport.Proxies;
 
 namespace Quorate.Client;
 

@@ -1,7 +1,7 @@
 using System.Net.Security;
 using System.Security.Cryptography;
 using Quorate.Client.Connections;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Client;
 

@@ -1,8 +1,8 @@
 using System.Net.Security;
 using System.Security.Authentication;
-using Quorate.Transport;
-using Quorate.Transport.Issuing;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Issuing;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Client.Connections;
 

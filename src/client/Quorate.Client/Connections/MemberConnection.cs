@@ -4,7 +4,7 @@ using Grpc.Core.Interceptors;
 using Quorate.Client.Receiving;
 using Quorate.Client.Telemetry;
 using Quorate.Protocol.Health;
-using Quorate.Transport;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Client.Connections;
 

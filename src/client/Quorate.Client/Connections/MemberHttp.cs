@@ -3,8 +3,8 @@ using System.Net.Sockets;
 using Grpc.Core;
 using Quorate.Client.Receiving;
 using Quorate.Protocol.Observing;
-using Quorate.Transport;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Client.Connections;
 

@@ -1,4 +1,4 @@
-using Quorate.Transport;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Client.Connections;
 

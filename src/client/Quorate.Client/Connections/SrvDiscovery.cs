@@ -1,6 +1,6 @@
 using System.Net.Sockets;
 using DnsClient;
-using Quorate.Transport.NameResolution;
+using Quorate.Protocol.Transport.NameResolution;
 
 namespace Quorate.Client.Connections;
 

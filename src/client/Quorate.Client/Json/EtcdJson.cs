@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using System.Text;
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Quorate.Protocol.Text;
 
 namespace Quorate.Client.Json;
 
@@ -21,18 +22,13 @@ public static class EtcdJson
         ArgumentNullException.ThrowIfNull(pair);
         try
         {
-            return pair.Value.Span switch
-            {
-                [0xef, 0xbb, 0xbf, .. var text] => JsonSerializer.Deserialize(text, type),
-                [0xff, 0xfe, .. var text] => JsonSerializer.Deserialize(Encoding.Unicode.GetString(text), type),
-                [0xfe, 0xff, .. var text] => JsonSerializer.Deserialize(Encoding.BigEndianUnicode.GetString(text), type),
-                var text => JsonSerializer.Deserialize(text, type),
-            };
+            return JsonSerializer.Deserialize(FileText.Decode(pair.Value.Span, FileText.StrictUtf8), type);
         }
-        catch (JsonException error)
+        catch (Exception error) when (error is JsonException or DecoderFallbackException)
         {
+            var place = error as JsonException;
             throw new JsonException($"the value of {pair.KeyText} at revision {pair.ModRevision} is invalid: {error.Message}",
-                error.Path, error.LineNumber, error.BytePositionInLine, error);
+                place?.Path, place?.LineNumber, place?.BytePositionInLine, error);
         }
     }
 

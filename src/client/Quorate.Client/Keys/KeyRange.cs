@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Quorate.Protocol;
 
 namespace Quorate.Client;
 
@@ -31,19 +32,8 @@ public readonly record struct KeyRange
     public static KeyRange Single(EtcdBytes key) => new(key.Wire, ByteString.Empty);
 
     /// <summary>All keys with a prefix. An empty prefix stands for all keys.</summary>
-    public static KeyRange Prefix(EtcdBytes prefix)
-    {
-        ReadOnlySpan<byte> bytes = prefix.Wire.Span;
-        int last = bytes.LastIndexOfAnyExcept((byte)0xff);
-        if (last < 0)
-        {
-            return bytes.Length == 0 ? All : From(prefix);
-        }
-
-        byte[] end = bytes[..(last + 1)].ToArray();
-        end[last]++;
-        return new KeyRange(prefix.Wire, UnsafeByteOperations.UnsafeWrap(end));
-    }
+    public static KeyRange Prefix(EtcdBytes prefix) => prefix.Wire.IsEmpty ? All
+        : new(prefix.Wire, UnsafeByteOperations.UnsafeWrap(KeyRanges.EndOfPrefix(prefix.Wire.Span)));
 
     /// <summary>A key and all keys after it.</summary>
     public static KeyRange From(EtcdBytes key) => new(key.Wire.IsEmpty ? s_zero : key.Wire, s_zero);

@@ -1,3 +1,5 @@
+using Quorate.Protocol;
+
 namespace Quorate.Client.Leasing;
 
 /// <summary>The pauses between attempts. They double each time, from 100 ms to 2 s.</summary>
@@ -10,7 +12,7 @@ internal sealed class Backoff(TimeProvider time)
     public Task PauseAsync(CancellationToken cancellation)
     {
         TimeSpan pause = _next;
-        _next = pause * 2 < s_longest ? pause * 2 : s_longest;
+        _next = DoublingPause.After(pause, s_longest);
         return Task.Delay(pause, time, cancellation);
     }
 }

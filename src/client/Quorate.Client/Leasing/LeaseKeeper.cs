@@ -131,8 +131,8 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
             catch (EtcdException error) when (error.IsTransient)
             {
                 await Task.Delay(pause, _time, _closing.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                limit = limit * 2 < s_longestPatience ? limit * 2 : s_longestPatience;
-                pause = pause * 2 < s_longestPause ? pause * 2 : s_longestPause;
+                limit = DoublingPause.After(limit, s_longestPatience);
+                pause = DoublingPause.After(pause, s_longestPause);
             }
             catch (Exception error) when (error is EtcdException or ObjectDisposedException or OperationCanceledException)
             {
@@ -184,7 +184,7 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
                 connection.Log.LeasesReconnected(failure);
                 ClientTelemetry.Resumptions.Add(1, new KeyValuePair<string, object?>("kind", "leases"));
                 await Task.Delay(pause, _time, _closing.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                pause = pause * 2 < s_longestPause ? pause * 2 : s_longestPause;
+                pause = DoublingPause.After(pause, s_longestPause);
             }
         }
     }

@@ -160,9 +160,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
             Quota = status is { DbSizeQuota: not 0 } ? status.DbSizeQuota : null,
             Version = status?.Version,
             Zone = Array.Find(contacts, each => each.Zone.Length > 0)?.Zone ?? "",
-
-            // Release 0.3.0 is the only one that sends a report without its version in it.
-            QuorateVersion = own?.Report?.QuorateVersion is "" ? "0.3.0" : own?.Report?.QuorateVersion,
+            QuorateVersion = own?.Report?.QuorateVersion,
             QuorateCommit = own?.Report?.QuorateCommit is { Length: > 0 } commit ? commit : null,
         }.With(own is null ? Array.Find(contacts, each => each is { IsConnected: true, Report: not null })?.Report : own.Report);
     }

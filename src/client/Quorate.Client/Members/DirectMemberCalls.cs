@@ -3,8 +3,8 @@ using Grpc.Core;
 using Microsoft.Extensions.Logging.Abstractions;
 using Quorate.Client.Connections;
 using Quorate.Protocol;
-using Quorate.Transport;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Client.Members;
 

@@ -1,6 +1,6 @@
 using System.Net;
 using Quorate.Protocol;
-using Quorate.Transport;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Client.Members;
 

@@ -1,6 +1,6 @@
 using System.Buffers;
 using Grpc.Core;
-using Quorate.Transport;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Client.Receiving;
 

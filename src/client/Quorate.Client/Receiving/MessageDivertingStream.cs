@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 using System.IO.Compression;
 using System.Net.Http.Headers;
 using Grpc.Core;
-using Quorate.Transport;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Client.Receiving;
 

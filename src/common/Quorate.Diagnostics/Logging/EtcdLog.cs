@@ -1,20 +1,17 @@
 using System.Buffers;
 using System.Collections;
-using System.ComponentModel;
 using System.Globalization;
 using System.Text;
 using System.Text.Encodings.Web;
 using System.Text.Json;
-using Quorate.Diagnostics.Logging;
+using Quorate.Diagnostics.Text;
 using Quorate.Protocol.Text;
 using Quorate.Server.Hosting;
-using Quorate.Server.Operations;
 
-namespace Quorate.Server.Logging;
+namespace Quorate.Diagnostics.Logging;
 
 /// <summary>Writes log lines in etcd's formats, JSON or console. Thread-safe.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class EtcdLog : IDisposable
+internal sealed class EtcdLog : IDisposable
 {
     private const string Caller = "quorate/server";
 

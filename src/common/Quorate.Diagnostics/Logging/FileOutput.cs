@@ -1,5 +1,3 @@
-using Quorate.Server.Logging;
-
 namespace Quorate.Diagnostics.Logging;
 
 /// <summary>A log file that other programs, such as logrotate, may rename or truncate.</summary>

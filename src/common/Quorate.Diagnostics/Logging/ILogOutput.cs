@@ -1,5 +1,3 @@
-using Quorate.Server.Logging;
-
 namespace Quorate.Diagnostics.Logging;
 
 /// <summary>

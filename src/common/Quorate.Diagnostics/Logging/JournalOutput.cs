@@ -3,7 +3,6 @@ using System.Globalization;
 using System.Net.Sockets;
 using System.Text;
 using Quorate.Server.Hosting;
-using Quorate.Server.Logging;
 
 namespace Quorate.Diagnostics.Logging;
 

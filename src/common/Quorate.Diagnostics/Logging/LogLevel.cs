@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
-namespace Quorate.Server.Logging;
+namespace Quorate.Diagnostics.Logging;
 
 /// <summary>The levels of etcd's log.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum LogLevel
+internal enum LogLevel
 {
     Debug,
     Info,

@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using System.Text;
-using Quorate.Server.Logging;
 
 namespace Quorate.Diagnostics.Logging;
 

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.IO.Compression;
-using Quorate.Server.Logging;
 
 namespace Quorate.Diagnostics.Logging;
 

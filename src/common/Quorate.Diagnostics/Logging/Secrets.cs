@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
-namespace Quorate.Server.Hosting;
+namespace Quorate.Diagnostics.Logging;
 
 /// <summary>
 /// Removes passwords and keys from settings before they appear in logs and on diagnostic pages, which more people can read than
 /// the command line.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class Secrets
+internal static class Secrets
 {
     private const string Hidden = "***";
 

@@ -1,5 +1,3 @@
-using Quorate.Server.Logging;
-
 namespace Quorate.Diagnostics.Logging;
 
 /// <summary>A standard stream. Each line is flushed at once.</summary>

@@ -1,5 +1,3 @@
-using Quorate.Server.Operations.Metrics;
-
 namespace Quorate.Diagnostics.Metrics;
 
 /// <summary>Metrics whose labels and values a function returns whenever they are read.</summary>

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
-namespace Quorate.Server.Operations.Metrics;
+namespace Quorate.Diagnostics.Metrics;
 
 /// <summary>A number that only grows. Thread-safe.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Counter : IMetric
+internal sealed class Counter : IMetric
 {
     private long _value;
 

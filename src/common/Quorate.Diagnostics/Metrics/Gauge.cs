@@ -1,12 +1,9 @@
-using System.ComponentModel;
-
-namespace Quorate.Server.Operations.Metrics;
+namespace Quorate.Diagnostics.Metrics;
 
 /// <summary>
 /// A number that goes up and down. It is either set, or computed by a function whenever it is read. Thread-safe.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Gauge(Func<double>? read = null) : IMetric
+internal sealed class Gauge(Func<double>? read = null) : IMetric
 {
     private double _value;
 

@@ -1,15 +1,12 @@
-using System.ComponentModel;
 using System.Diagnostics;
-using Quorate.Diagnostics.Metrics;
 
-namespace Quorate.Server.Operations.Metrics;
+namespace Quorate.Diagnostics.Metrics;
 
 /// <summary>
 /// Counts observed values in buckets. The bounds are the buckets' inclusive upper limits in ascending order, and one more bucket
 /// takes all larger values. Thread-safe: each count is updated atomically, without a lock. Updates allocate nothing.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Histogram(double[] bounds) : IMetric
+internal sealed class Histogram(double[] bounds) : IMetric
 {
     private readonly long[] _counts = new long[bounds.Length + 1];
     private double _sum;

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
-namespace Quorate.Server.Operations.Metrics;
+namespace Quorate.Diagnostics.Metrics;
 
 /// <summary>One time series of a metric: its value for one combination of labels.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IMetric
+internal interface IMetric
 {
     /// <summary>Writes the lines of this series in Prometheus' text format.</summary>
     void Write(MetricText text, string name, string labels);

@@ -1,15 +1,12 @@
 using System.Collections.Concurrent;
-using System.ComponentModel;
-using Quorate.Diagnostics.Metrics;
 
-namespace Quorate.Server.Operations.Metrics;
+namespace Quorate.Diagnostics.Metrics;
 
 /// <summary>
 /// The time series of one metric, which differ in their labels. A series exists from its first use on. Labels are printed in the
 /// order of their names in the constructor, and their values must be given in that order.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class LabeledFamily<TMetric>(string name, string help, MetricKind kind, string[] labelNames, Func<TMetric> create)
+internal sealed class LabeledFamily<TMetric>(string name, string help, MetricKind kind, string[] labelNames, Func<TMetric> create)
     : MetricFamily(name, help, kind)
     where TMetric : class, IMetric
 {

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
-namespace Quorate.Server.Operations.Metrics;
+namespace Quorate.Diagnostics.Metrics;
 
 /// <summary>A metric with all its time series, whatever their type.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public abstract class MetricFamily(string name, string help, MetricKind kind)
+internal abstract class MetricFamily(string name, string help, MetricKind kind)
 {
     public string Name => name;
 

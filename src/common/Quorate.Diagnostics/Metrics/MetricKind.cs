@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
-namespace Quorate.Server.Operations.Metrics;
+namespace Quorate.Diagnostics.Metrics;
 
 /// <summary>The type of a metric, as its "# TYPE" line in Prometheus' text format states it.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum MetricKind
+internal enum MetricKind
 {
     Counter,
     Gauge,

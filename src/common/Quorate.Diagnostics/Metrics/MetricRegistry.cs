@@ -1,12 +1,9 @@
 using System.Buffers;
-using System.ComponentModel;
-using Quorate.Diagnostics.Metrics;
 
-namespace Quorate.Server.Operations.Metrics;
+namespace Quorate.Diagnostics.Metrics;
 
 /// <summary>All metrics of a member, written sorted by name (spec 06 §15.1). Thread-safe.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class MetricRegistry
+internal sealed class MetricRegistry
 {
     private readonly Lock _lock = new();
     private readonly SortedDictionary<string, MetricFamily> _families = new(StringComparer.Ordinal);

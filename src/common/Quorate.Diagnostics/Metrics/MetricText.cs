@@ -1,14 +1,11 @@
 using System.Buffers;
-using System.ComponentModel;
 using System.Globalization;
 using System.Text;
-using Quorate.Diagnostics.Metrics;
 
-namespace Quorate.Server.Operations.Metrics;
+namespace Quorate.Diagnostics.Metrics;
 
 /// <summary>Writes the Prometheus text format 0.0.4.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class MetricText(IBufferWriter<byte> output)
+internal sealed class MetricText(IBufferWriter<byte> output)
 {
     public void Head(string name, string help, MetricKind kind)
     {

@@ -1,6 +1,5 @@
 using System.Diagnostics;
 using System.Globalization;
-using Quorate.Server.Operations.Metrics;
 
 namespace Quorate.Diagnostics.Metrics;
 

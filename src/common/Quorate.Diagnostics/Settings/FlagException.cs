@@ -1,4 +1,4 @@
-namespace Quorate.Server.Hosting;
+namespace Quorate.Diagnostics.Settings;
 
 /// <summary>A malformed command line. The program prints the message to standard error and exits with code 2.</summary>
-public sealed class FlagException(string message) : Exception(message);
+internal sealed class FlagException(string message) : Exception(message);

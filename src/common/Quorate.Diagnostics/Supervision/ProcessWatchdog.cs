@@ -1,5 +1,5 @@
 using System.Runtime.ExceptionServices;
-using Quorate.Server.Logging;
+using Quorate.Diagnostics.Logging;
 
 namespace Quorate.Diagnostics.Supervision;
 

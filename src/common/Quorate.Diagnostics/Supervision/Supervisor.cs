@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
-using Quorate.Server.Logging;
-using Quorate.Server.Operations.Metrics;
+using Quorate.Diagnostics.Logging;
+using Quorate.Diagnostics.Metrics;
 
 namespace Quorate.Diagnostics.Supervision;
 

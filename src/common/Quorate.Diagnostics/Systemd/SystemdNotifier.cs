@@ -1,5 +1,5 @@
 using System.Net.Sockets;
-using Quorate.Server.Logging;
+using Quorate.Diagnostics.Logging;
 
 namespace Quorate.Diagnostics.Systemd;
 

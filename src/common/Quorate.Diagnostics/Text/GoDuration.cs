@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using System.Globalization;
 
-namespace Quorate.Server.Operations;
+namespace Quorate.Diagnostics.Text;
 
 /// <summary>Formats durations like Go: 1h2m3.5s, 12.5ms, 181.2µs, 0s.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class GoDuration
+internal static class GoDuration
 {
     private const double NanosecondsPerTick = 100;
     private const double Thousand = 1000;

@@ -1,18 +1,17 @@
-using System.ComponentModel;
 using System.Net;
 using System.Net.Sockets;
-using Quorate.Server.Logging;
-using Quorate.Transport.NameResolution;
+using Quorate.Diagnostics.Logging;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.NameResolution;
 
-namespace Quorate.Server.Hosting;
+namespace Quorate.Diagnostics.Urls;
 
 /// <summary>
 /// Replaces host names in URLs by addresses. If a name has no address, the look-up is repeated every second, until 30 s after
 /// this object was created: the names of containers are often published only while their processes start (spec 06 §7.3, rule 20).
 /// </summary>
 /// <param name="lookup">Returns the addresses of a name.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class HostNames(EtcdLog log, TimeProvider time, Func<string, CancellationToken, Task<IPAddress[]>> lookup)
+internal sealed class HostNames(EtcdLog log, TimeProvider time, Func<string, CancellationToken, Task<IPAddress[]>> lookup)
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(30);

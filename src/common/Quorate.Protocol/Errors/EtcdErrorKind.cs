@@ -197,8 +197,7 @@ public enum EtcdErrorKind
     CorruptCluster,
 
     /// <summary>
-    /// The member is a learner of Go etcd, or of Quorate before 0.8.0. It serves only a few calls, such as serializable
-    /// reads, the status and snapshots.
+    /// The member is a learner of Go etcd. It serves only a few calls, such as serializable reads, the status and snapshots.
     /// </summary>
     NotSupportedForLearner,
 

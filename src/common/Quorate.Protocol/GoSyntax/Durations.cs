@@ -1,9 +1,9 @@
 using System.Globalization;
 
-namespace Quorate.Protocol;
+namespace Quorate.Protocol.GoSyntax;
 
 /// <summary>Parses durations in Go's format, such as 1h30m, 500ms or 2.5s, and also with days of 24 hours: 7d.</summary>
-public static class Durations
+internal static class Durations
 {
     /// <summary>
     /// Go's longest duration, in ticks of 100 ns. Go counts nanoseconds in a signed 64-bit number, which holds about 292 years.

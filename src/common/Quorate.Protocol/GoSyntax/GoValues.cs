@@ -1,7 +1,7 @@
-namespace Quorate.Protocol;
+namespace Quorate.Protocol.GoSyntax;
 
 /// <summary>Parses the values of flags by the rules of Go's programs.</summary>
-public static class GoValues
+internal static class GoValues
 {
     /// <summary>Parses 1, t, T, TRUE, true, True and their opposites. Returns false for any other text.</summary>
     public static bool TryBoolean(string text, out bool value)

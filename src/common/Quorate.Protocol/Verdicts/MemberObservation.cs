@@ -40,10 +40,10 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     /// <summary>The version of etcd that the member is compatible with.</summary>
     public string? Version { get; init; }
 
-    /// <summary>The version of Quorate that the member runs; null for Go etcd and for Quorate before 0.3.0.</summary>
+    /// <summary>The version of Quorate that the member runs; null for Go etcd.</summary>
     public string? QuorateVersion { get; init; }
 
-    /// <summary>The abbreviated commit of the member's build. The program etcd reports it from Quorate 0.4.0 on.</summary>
+    /// <summary>The abbreviated commit of the member's build. An embedded member reports none.</summary>
     public string? QuorateCommit { get; init; }
 
     /// <summary>

@@ -1,5 +1,5 @@
 using Quorate.CommandLine;
-using Quorate.Protocol;
+using Quorate.Protocol.GoSyntax;
 
 namespace Quorate.Tools.Undo;
 

@@ -86,8 +86,7 @@ internal sealed class RevisionTimes(params IReadOnlyList<(long Seconds, long Rev
         _marks.TakeWhile(mark => mark.Seconds < seconds).Select(mark => (long?)mark.Revision).LastOrDefault();
 
     private CommandException Unknown(DateTimeOffset time) => new(ExitCodes.Error, (_marks.Count == 0
-        ? "no member reports revision timestamps (Go etcd and gRPC proxies have none, nor has Quorate up to 0.6.0 with "
-            + "--console=false or --listen-client-http-urls)"
+        ? "no member reports revision timestamps (Go etcd and gRPC proxies have none)"
         : $"the members have no revision timestamps before {TimeText.Text(1000 * (_marks[0].Seconds + 1))}, "
             + $"and {TimeText.Text(time)} is earlier") + ": give a revision instead, or a backup with etcdutl's --from");
 

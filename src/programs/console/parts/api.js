@@ -66,7 +66,7 @@ export const session = {
   lacksLeader: false,
   /** False if the host has the credentials. */
   canLogIn: true,
-  /** False for Go etcd and Quorate 0.3.0, which lack the ConsoleRoutes. */
+  /** False for Go etcd, which lacks the ConsoleRoutes. */
   hasRoutes: true,
   /** The size of the largest file that the host imports. */
   maxImportBytes: Infinity,

@@ -38,10 +38,10 @@ import { observeMembers } from './direct.js';
  * @typedef {object} Verdict How many more members the cluster can lose, and what needs attention.
  * @property {string} summary Continues "The cluster".
  * @property {number} failureTolerance
- * @property {boolean} [survivesZone] Whether it survives the loss of any one zone. Quorate 0.5.0 lacks this and the next three.
- * @property {string[]} [obstacles] Sentences about what keeps spares from their work.
- * @property {string[]} [changes] Sentences about the latest automatic changes.
- * @property {Pick<Member, 'name' | 'zone' | 'condition' | 'peerUrls' | 'clientUrls'>[]} [spares]
+ * @property {boolean} survivesZone Whether it survives the loss of any one zone.
+ * @property {string[]} obstacles Sentences about what keeps spares from their work.
+ * @property {string[]} changes Sentences about the latest automatic changes.
+ * @property {Pick<Member, 'name' | 'zone' | 'condition' | 'peerUrls' | 'clientUrls'>[]} spares
  * @property {{ isFault: boolean, text: string, command: string | null }[]} concerns
  */
 

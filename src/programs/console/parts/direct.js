@@ -1,4 +1,4 @@
-import { ApiError, backend, call, errorOf, extra, host, isStatic, requestOf, session } from './api.js';
+import { ApiError, backend, call, errorOf, host, isStatic, requestOf, session } from './api.js';
 import { toHexId } from './bytes.js';
 
 /**
@@ -29,9 +29,9 @@ let connector;
 
 /** @returns {Promise<{ members: Listed[], verdict: import('./cluster.js').Verdict | null }>} */
 export async function observeMembers() {
-  const verdict = await (session.hasRoutes ? backend('members') : extra('/quorate/verdict'));
+  const verdict = session.hasRoutes ? await backend('members') : null;
   /** @type {Listed[]} */
-  const members = session.hasRoutes ? verdict.members : await listAtGateway(verdict?.members ?? []);
+  const members = session.hasRoutes ? verdict.members : await listAtGateway();
   const unasked = members.filter((each) => ['connected', 'silent'].includes(each.condition));
   await Promise.all(unasked.map(async (each) => (each.status ??= await pollStatus(each, members))));
   const last = Math.max(...members.map(({ status }) => Number(status?.raftIndex ?? 0)));
@@ -58,7 +58,7 @@ export async function callMember(member, path, request = {}) {
       throw error;
     }
 
-    const all = await listAtGateway([]);
+    const all = await listAtGateway();
     const urls = all.find((each) => each.decimal === member)?.clientUrls ?? [];
     for (const url of usable(session.hasRoutes ? urls : [...urls, host], member, all)) {
       const proofs = await Promise.all(Array.from({ length: PROOFS }, () => statusAt(url, member, all, 3 * TIMEOUT)));
@@ -77,7 +77,7 @@ export async function callMember(member, path, request = {}) {
  * @param {import('./changes.js').Newcomer} newcomer
  */
 export async function addAtGateway({ name, peerUrl, clientUrl, isLearner }) {
-  const others = await listAtGateway([]);
+  const others = await listAtGateway();
   if (others.some((each) => each.name === name)) {
     throw new ApiError(`The member ${name} has this name.`, 3);
   }
@@ -94,15 +94,10 @@ export async function addAtGateway({ name, peerUrl, clientUrl, isLearner }) {
   return { command: ['etcd', ...Object.entries(flags).flat()] };
 }
 
-/**
- * @param {{ id: string, isUp: boolean }[]} judged The members in the verdict of Quorate 0.3.0. Go etcd has none.
- * @returns {Promise<Listed[]>}
- */
-async function listAtGateway(judged) {
+/** @returns {Promise<Listed[]>} */
+async function listAtGateway() {
   const [{ members }, own] = await Promise.all([call('/v3/cluster/member/list'), call(STATUS)]);
   return members.map((/** @type {any} */ { ID, name = '', peerURLs = [], clientURLs = [], isLearner = false }) => {
-    const isUp = judged.some((each) => each.id === ID && each.isUp);
-    const ifStarted = isUp ? 'connected' : 'silent';
     return {
       id: toHexId(ID),
       decimal: ID,
@@ -111,8 +106,8 @@ async function listAtGateway(judged) {
       clientUrls: clientURLs,
       isLearner,
       isLeader: own.leader === ID,
-      isUp,
-      condition: name ? ifStarted : 'unstarted',
+      isUp: false,
+      condition: name ? 'silent' : 'unstarted',
       lag: 0,
       obstacle: null,
       status: own.header.member_id === ID ? own : null,

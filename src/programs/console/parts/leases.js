@@ -91,7 +91,7 @@ export class LeaseReader {
         }));
         return { locks, omitted: Number(found.omitted_locks ?? 0) };
       } catch (error) {
-        // Go etcd and Quorate 0.4.0 know neither the path nor the method.
+        // Go etcd knows neither the path nor the method.
         if (![5, 12].includes(/** @type {import('./api.js').ApiError} */ (error).code)) {
           throw error;
         }

@@ -281,7 +281,7 @@ function actions(row, all, refresh) {
 }
 
 /** @param {import('../parts/cluster.js').Verdict} verdict */
-function verdictView({ summary, failureTolerance, concerns, obstacles = [], survivesZone }) {
+function verdictView({ summary, failureTolerance, concerns, obstacles, survivesZone }) {
   const isGood = failureTolerance > 0 && !concerns.some(({ isFault }) => isFault);
   return [
     h('h2', { class: `state ${isGood ? 'good' : 'bad'}` }, `The cluster ${summary}${survivesZone ? ', or any one zone' : ''}`),

@@ -354,7 +354,7 @@ internal static class AuthCommands
             return $"[{start}, <open ended>";
         }
 
-        bool isPrefix = !key.IsEmpty && KeyCommands.EndOfPrefix(key.Span) == end;
+        bool isPrefix = !key.IsEmpty && ByteString.CopyFrom(KeyRanges.EndOfPrefix(key.Span)) == end;
         return $"[{start}, {end.ToStringUtf8()})" + (isPrefix ? $" (prefix {start})" : "");
     }
 
@@ -429,7 +429,7 @@ internal static class AuthCommands
         ByteString rangeEnd = ByteString.CopyFrom(GoText.ToBytes(end ?? ""));
         if (fromKey || prefix)
         {
-            rangeEnd = fromKey ? ByteString.CopyFrom(0) : KeyCommands.EndOfPrefix(key.Span);
+            rangeEnd = fromKey ? ByteString.CopyFrom(0) : ByteString.CopyFrom(KeyRanges.EndOfPrefix(key.Span));
         }
 
         return (key.IsEmpty ? ByteString.CopyFrom(0) : key, rangeEnd);

@@ -6,10 +6,10 @@ using Quorate.Client.Members;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Diagnosis;
 using Quorate.Protocol;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.NameResolution;
+using Quorate.Protocol.Transport.Tls;
 using Quorate.Tools;
-using Quorate.Transport;
-using Quorate.Transport.NameResolution;
-using Quorate.Transport.Tls;
 
 namespace Quorate.Etcdctl.Commands;
 

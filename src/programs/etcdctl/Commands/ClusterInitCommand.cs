@@ -5,8 +5,9 @@ using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol;
-using Quorate.Transport.Issuing;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Issuing;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Etcdctl.Commands;
 
@@ -154,7 +155,7 @@ internal sealed class ClusterInitCommand(CtlContext context) : IAsyncDisposable
         if (context.Secret is { } secret && context.Flags.Get(s_profileOut) is { Length: > 0 } path)
         {
             IEnumerable<string> announced = listed.Members.Where(member => !member.IsLearner)
-                .SelectMany(member => member.ClientURLs).Where(Transport.ClientEndpoint.IsHttps);
+                .SelectMany(member => member.ClientURLs).Where(ClientEndpoint.IsHttps);
             string[] urls = await new HostNameSubstitution().ApplyAsync(announced, [.. context.Endpoints, .. _joinUrls])
                 .ConfigureAwait(false);
             await Console.Error.WriteLineAsync(WriteProfile(secret.Clients, path, urls)).ConfigureAwait(false);

@@ -2,10 +2,10 @@ using System.Security.Cryptography.X509Certificates;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
+using Quorate.Protocol.Transport.Issuing;
+using Quorate.Protocol.Transport.Tls;
 using Quorate.Protocol.Verdicts;
 using Quorate.Tools;
-using Quorate.Transport.Issuing;
-using Quorate.Transport.Tls;
 
 namespace Quorate.Etcdctl.Commands;
 

@@ -7,9 +7,9 @@ using Quorate.Etcdctl.Diagnosis;
 using Quorate.Etcdctl.Output;
 using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;
+using Quorate.Protocol.Transport.Issuing;
+using Quorate.Protocol.Transport.Proxies;
 using Quorate.Tools;
-using Quorate.Transport.Issuing;
-using Quorate.Transport.Proxies;
 
 namespace Quorate.Etcdctl.Commands;
 

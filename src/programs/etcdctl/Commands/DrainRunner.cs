@@ -144,7 +144,7 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
             {
                 reason = error.Code switch
                 {
-                    StatusCode.Unimplemented => "the leader seems to run Go etcd or Quorate before 0.6.0; move the leadership, "
+                    StatusCode.Unimplemented => "the leader seems to run Go etcd; move the leadership, "
                         + "or use `etcdctl member replace`",
                     StatusCode.Unauthenticated or StatusCode.InvalidArgument => error.Message,
                     _ => reason,

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
-using Quorate.Transport;
-using Quorate.Transport.NameResolution;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.NameResolution;
 
 namespace Quorate.Etcdctl.Commands;
 

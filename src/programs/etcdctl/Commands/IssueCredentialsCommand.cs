@@ -1,8 +1,9 @@
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Issuing;
+using Quorate.Protocol.Transport.Tls;
 using Quorate.Tools;
-using Quorate.Transport.Issuing;
-using Quorate.Transport.Tls;
 
 namespace Quorate.Etcdctl.Commands;
 
@@ -81,7 +82,7 @@ internal sealed class IssueCredentialsCommand(CtlContext context, ClusterSecret 
         }
 
         IReadOnlyList<string> endpoints = await context.TargetsAsync().ConfigureAwait(false);
-        if (endpoints.Count == 0 || endpoints.Any(each => !Transport.ClientEndpoint.Parse(each).UsesTls(hasTlsOptions: true)))
+        if (endpoints.Count == 0 || endpoints.Any(each => !ClientEndpoint.Parse(each).UsesTls(hasTlsOptions: true)))
         {
             throw CommandException.BadArguments("the endpoints of a profile must be hosts or https URLs");
         }

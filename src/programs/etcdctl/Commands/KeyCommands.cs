@@ -268,25 +268,6 @@ internal static class KeyCommands
         }
     }
 
-    /// <summary>
-    /// Returns the exclusive end of the range of all keys that begin with a prefix. If the prefix has no byte below 0xff, the
-    /// result is a single zero byte, which means that the range has no end.
-    /// </summary>
-    public static ByteString EndOfPrefix(ReadOnlySpan<byte> prefix)
-    {
-        for (int index = prefix.Length - 1; index >= 0; index--)
-        {
-            if (prefix[index] < 0xff)
-            {
-                byte[] end = prefix[..(index + 1)].ToArray();
-                end[index]++;
-                return ByteString.CopyFrom(end);
-            }
-        }
-
-        return ByteString.CopyFrom(0);
-    }
-
     private static async Task<int> GetAsync(CtlContext context)
     {
         RangeRequest request = GetRequest(context.Flags, context.Arguments);
@@ -387,7 +368,7 @@ internal static class KeyCommands
 
         if (prefix || fromKey)
         {
-            end = fromKey || key.IsEmpty ? ByteString.CopyFrom(0) : EndOfPrefix(key.Span);
+            end = fromKey || key.IsEmpty ? ByteString.CopyFrom(0) : ByteString.CopyFrom(KeyRanges.EndOfPrefix(key.Span));
             key = key.IsEmpty ? ByteString.CopyFrom(0) : key;
         }
     }

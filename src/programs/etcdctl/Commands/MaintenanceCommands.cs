@@ -159,7 +159,7 @@ internal static class MaintenanceCommands
             if (priorities.MaxBy(each => each.Value) is var best && best.Value > priorities.GetValueOrDefault(target))
             {
                 await Console.Error.WriteLineAsync("Warning: this will be undone after a minute or more, because "
-                    + $"{best.Key:x} has a higher --leader-priority, unless the new leader runs Go etcd or Quorate before 0.5.0")
+                    + $"{best.Key:x} has a higher --leader-priority, unless the new leader runs Go etcd")
                     .ConfigureAwait(false);
             }
         }

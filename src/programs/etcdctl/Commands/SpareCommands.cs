@@ -1,6 +1,6 @@
 using Quorate.Client;
 using Quorate.CommandLine;
-using Quorate.Protocol;
+using Quorate.Protocol.GoSyntax;
 using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Etcdctl.Commands;
@@ -17,7 +17,7 @@ internal static class SpareCommands
     [
         new("member drain", "<name> [options]",
             "Moves the seat of a host to a spare, and exits with 0 only when the host can be destroyed. Needs a leader that runs "
-            + "Quorate 0.6.0 or later. The host takes no seat again until it restarts. It is safe to repeat, and to run for a "
+            + "Quorate. The host takes no seat again until it restarts. It is safe to repeat, and to run for a "
             + "spare. For a replica, it fails at once and changes nothing",
             "etcdctl member drain etcd03", flags => flags.Add(s_wait, s_timeout), DrainAsync),
         new("member pause-spares", "<duration>", "Keeps the spares from taking any seat for a time, except that of a drain",

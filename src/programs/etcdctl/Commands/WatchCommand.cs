@@ -179,7 +179,8 @@ internal static class WatchCommand
                 throw CommandException.BadArguments("`range_end` and `--prefix` are mutually exclusive");
             }
 
-            request.RangeEnd = key.Length == 0 ? ByteString.CopyFrom(0) : KeyCommands.EndOfPrefix(request.Key.Span);
+            request.RangeEnd = key.Length == 0 ? ByteString.CopyFrom(0)
+                : ByteString.CopyFrom(KeyRanges.EndOfPrefix(request.Key.Span));
         }
 
         return (request, command);

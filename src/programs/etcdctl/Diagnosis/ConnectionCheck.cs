@@ -7,11 +7,11 @@ using Quorate.Client.Connections;
 using Quorate.Client.Members;
 using Quorate.CommandLine;
 using Quorate.Protocol.Text;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Issuing;
+using Quorate.Protocol.Transport.Proxies;
+using Quorate.Protocol.Transport.Tls;
 using Quorate.Tools;
-using Quorate.Transport;
-using Quorate.Transport.Issuing;
-using Quorate.Transport.Proxies;
-using Quorate.Transport.Tls;
 
 namespace Quorate.Etcdctl.Diagnosis;
 

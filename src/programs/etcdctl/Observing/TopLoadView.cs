@@ -39,7 +39,7 @@ internal sealed class TopLoadView(TopReport report, string by, bool isWide, bool
             [.. names, .. isWide ? TopRow.Titles : narrow, .. last],
             [.. rows.Select(row => new TopView.Row([.. NamesOf(row), .. FiguresOf(row), .. last.Select(_ => row.Mostly(isHex))],
                 json => WriteRow(json, row)))],
-            [.. units, .. report.Notes(window), .. by == "key" ? report.Held.NotesOnVersions() : []])
+            [.. units, .. report.Notes(window)])
         {
             Highlights = by == "caller" ? [.. report.Highlights(isHex)] : [],
         };

@@ -15,7 +15,7 @@ internal static class TopResourceViews
             json.Name("host").Text(holder.Host);
             Array.ForEach(CallerResourceReport.Figures, figure => json.Always(figure.Name, figure.Of(holder)));
         })),
-    ], [.. NotesOf(report), .. report.Held.NotesOnHolders()]);
+    ], [.. report.Notes(window: TimeSpan.Zero), .. report.Held.NotesOnHolders()]);
 
     public static TopView OfCalls(TopReport report, bool isHex) =>
         new("Running calls, without streams:", CallerResourceReport.CallTitles,
@@ -29,8 +29,5 @@ internal static class TopResourceViews
             json.Name("method").Text(each.Call.Method);
             json.Bytes("key", each.Call.Key);
         })),
-    ], [.. NotesOf(report), .. report.Held.NotesOnCalls()]);
-
-    private static IEnumerable<string> NotesOf(TopReport report) =>
-        report.Notes(window: TimeSpan.Zero).Concat(report.Held.NotesOnVersions());
+    ], [.. report.Notes(window: TimeSpan.Zero), .. report.Held.NotesOnCalls()]);
 }

@@ -1,5 +1,5 @@
 using System.Text.RegularExpressions;
-using Quorate.Storage.Files;
+using Quorate.Diagnostics.Files;
 
 namespace Quorate.Etcdctl.Output;
 

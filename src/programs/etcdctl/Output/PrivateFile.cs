@@ -1,6 +1,6 @@
 using System.Text;
 using Quorate.CommandLine;
-using Quorate.Storage.Files;
+using Quorate.Diagnostics.Files;
 
 namespace Quorate.Etcdctl.Output;
 

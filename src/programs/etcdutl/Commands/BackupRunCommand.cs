@@ -7,7 +7,7 @@ using Quorate.CommandLine;
 using Quorate.Diagnostics.Metrics;
 using Quorate.Diagnostics.Processes;
 using Quorate.Diagnostics.Supervision;
-using Quorate.Protocol;
+using Quorate.Protocol.GoSyntax;
 using Quorate.Tools;
 
 namespace Quorate.Etcdutl.Commands;

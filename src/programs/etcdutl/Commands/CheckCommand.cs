@@ -1,8 +1,7 @@
 using Quorate.Backup.Offline;
 using Quorate.CommandLine;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Starting;
 
 namespace Quorate.Etcdutl.Commands;
 

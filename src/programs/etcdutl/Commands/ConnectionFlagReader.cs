@@ -1,7 +1,7 @@
 using Quorate.Client;
 using Quorate.CommandLine;
+using Quorate.Protocol.Transport.Proxies;
 using Quorate.Tools;
-using Quorate.Transport.Proxies;
 
 namespace Quorate.Etcdutl.Commands;
 

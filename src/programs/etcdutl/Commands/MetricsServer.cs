@@ -8,9 +8,9 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Metrics;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Http.Listening;
-using Quorate.Server.Operations.Metrics;
 
 namespace Quorate.Etcdutl.Commands;
 

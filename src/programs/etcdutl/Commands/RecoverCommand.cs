@@ -4,11 +4,11 @@ using Quorate.Backup.Recovery;
 using Quorate.Backup.Restore;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
+using Quorate.Protocol.Transport.Issuing;
+using Quorate.Protocol.Transport.Tls;
 using Quorate.Replication.Recovering;
-using Quorate.Server.Replication;
+using Quorate.Replication.Starting;
 using Quorate.Tools;
-using Quorate.Transport.Issuing;
-using Quorate.Transport.Tls;
 
 namespace Quorate.Etcdutl.Commands;
 

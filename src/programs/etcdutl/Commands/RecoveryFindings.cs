@@ -1,5 +1,5 @@
 using Quorate.Backup.Recovery;
-using Quorate.Server.Replication;
+using Quorate.Replication.Starting;
 
 namespace Quorate.Etcdutl.Commands;
 

@@ -1,10 +1,10 @@
 using System.Net;
 using Quorate.Backup.Recovery;
 using Quorate.CommandLine;
+using Quorate.Protocol.Transport;
+using Quorate.Replication.Membership;
 using Quorate.Replication.Recovering;
-using Quorate.Server.Hosting;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Starting;
 
 namespace Quorate.Etcdutl.Commands;
 

@@ -1,5 +1,5 @@
 using Quorate.Backup.Capture;
-using Quorate.Server.Logging;
+using Quorate.Diagnostics.Logging;
 using Quorate.Tools;
 
 namespace Quorate.Etcdutl.Commands;

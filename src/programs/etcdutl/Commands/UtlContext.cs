@@ -1,5 +1,5 @@
 using Quorate.CommandLine;
-using Quorate.Server.Logging;
+using Quorate.Diagnostics.Logging;
 
 namespace Quorate.Etcdutl.Commands;
 

@@ -4,8 +4,8 @@ using System.Text.Json;
 namespace Quorate.Admin.Exports;
 
 /// <summary>
-/// Reads JSON of any size token by token, as editors and shells save it: in UTF-8, UTF-16 or UTF-32, with comments and trailing
-/// commas. Bad input causes an <see cref="InvalidDataException"/> whose message begins with the line number.
+/// Reads JSON of any size token by token, as editors and shells save it: in UTF-8 or what its byte order mark says, with comments
+/// and trailing commas. Bad input causes an <see cref="InvalidDataException"/> whose message begins with the line number.
 /// </summary>
 internal sealed class JsonTokenReader : IDisposable
 {
@@ -39,13 +39,22 @@ internal sealed class JsonTokenReader : IDisposable
     {
         (_input, _maxTokenBytes, _createScratch) = (input, maxTokenBytes, createScratch);
         _end = input.ReadAtLeast(_buffer.AsSpan(0, 4), 4, throwOnEndOfStream: false);
-        if (DetectWideEncoding(_buffer.AsSpan(0, _end)) is { } encoding)
-        {
-            _transcoded = Encoding.CreateTranscodingStream(input, encoding, Encoding.UTF8, leaveOpen: true);
-            _end = Encoding.UTF8.GetBytes(encoding.GetString(_buffer, 0, _end), _buffer);
-        }
 
-        _start = _buffer.AsSpan(0, _end).StartsWith(Encoding.UTF8.Preamble) ? Encoding.UTF8.Preamble.Length : 0;
+        // Only the byte order mark goes through a StreamReader. For the rest, it would replace invalid UTF-16 silently, and
+        // report invalid UTF-8 many lines too early.
+        using var start = new StreamReader(new MemoryStream(_buffer, 0, _end), Encoding.Latin1);
+        string first = start.ReadToEnd();
+        if (start.CurrentEncoding is UnicodeEncoding or UTF32Encoding)
+        {
+            var strict = Encoding.GetEncoding(start.CurrentEncoding.CodePage, EncoderFallback.ExceptionFallback,
+                DecoderFallback.ExceptionFallback);
+            _transcoded = Encoding.CreateTranscodingStream(input, strict, Encoding.UTF8, leaveOpen: true);
+            _end = Encoding.UTF8.GetBytes(first, _buffer);
+        }
+        else
+        {
+            _start = start.CurrentEncoding.Preamble.Length;
+        }
     }
 
     public int Line { get; private set; } = 1;
@@ -137,19 +146,6 @@ internal sealed class JsonTokenReader : IDisposable
     public InvalidDataException Invalid(string problem) => new($"line {Line}: {problem}");
 
     public void Dispose() => _transcoded?.Dispose();
-
-    /// <summary>
-    /// Returns the encoding if the first four bytes show UTF-16 or UTF-32, and otherwise null. JSON begins with ASCII, so the
-    /// zero bytes reveal UTF-16 even without a byte order mark. UTF-32 needs the mark.
-    /// </summary>
-    private static Encoding? DetectWideEncoding(ReadOnlySpan<byte> start) => start switch
-    {
-        [0xff, 0xfe, 0, 0] => new UTF32Encoding(bigEndian: false, byteOrderMark: false, throwOnInvalidCharacters: true),
-        [0, 0, 0xfe, 0xff] => new UTF32Encoding(bigEndian: true, byteOrderMark: false, throwOnInvalidCharacters: true),
-        [0xff, 0xfe, _, 0] or [_, 0, _, 0] => new UnicodeEncoding(bigEndian: false, false, throwOnInvalidBytes: true),
-        [0xfe, 0xff, 0, _] or [0, _, 0, _] => new UnicodeEncoding(bigEndian: true, false, throwOnInvalidBytes: true),
-        _ => null,
-    };
 
     private JsonTokenType ReadBuffered()
     {

@@ -5,10 +5,8 @@ namespace Quorate.Admin.Observing;
 /// <summary>
 /// Adds up each caller's connections, calls, streams, leases and watchers over all members, and lists the running calls.
 /// </summary>
-/// <param name="members">
-/// The members that have responded. <c>Held</c> is null for those that run Quorate 0.4.0, which does not report resources.
-/// </param>
-internal sealed class CallerResourceReport(IReadOnlyList<(string Member, HeldResources? Held)> members)
+/// <param name="members">The members that have responded.</param>
+internal sealed class CallerResourceReport(IReadOnlyList<(string Member, HeldResources Held)> members)
 {
     /// <summary>
     /// The figures that are shown for each caller: the column title, the name in JSON, and the function that returns the value.
@@ -32,7 +30,7 @@ internal sealed class CallerResourceReport(IReadOnlyList<(string Member, HeldRes
 
     private const int LongMilliseconds = 1000;
 
-    private readonly HeldResources[] _reports = [.. members.Select(each => each.Held).OfType<HeldResources>()];
+    private readonly HeldResources[] _reports = [.. members.Select(each => each.Held)];
 
     /// <summary>
     /// The callers with their totals. Each is ranked by the kind of resource of which it holds the largest share, such as 90% of
@@ -57,7 +55,7 @@ internal sealed class CallerResourceReport(IReadOnlyList<(string Member, HeldRes
     /// </summary>
     public (string Member, RunningCall Call)[] Calls => field ??=
     [
-        .. members.SelectMany(each => each.Held?.Calls ?? [], (each, call) => (each.Member, call))
+        .. members.SelectMany(each => each.Held.Calls, (each, call) => (each.Member, call))
             .Where(each => each.call is not { Method: "CallLoad", AgeMs: < LongMilliseconds })
             .OrderByDescending(each => each.call.AgeMs),
     ];
@@ -90,9 +88,6 @@ internal sealed class CallerResourceReport(IReadOnlyList<(string Member, HeldRes
                 + $"({CallReportText.Duration(call.AgeMs * 1e3)})";
         }
     }
-
-    public IEnumerable<string> NotesOnVersions() => members.Where(each => each.Held is null).Select(each =>
-        $"{CallReportText.Name(each.Member)} runs an earlier release, which reports no keys, holders or running calls.");
 
     public IEnumerable<string> NotesOnHolders()
     {

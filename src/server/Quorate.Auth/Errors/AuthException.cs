@@ -1,7 +1,4 @@
-using System.ComponentModel;
-
-namespace Quorate.Auth;
+namespace Quorate.Auth.Errors;
 
 /// <summary>An auth error without a status code of its own. Clients receive its message with the code Unknown.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class AuthException(string message) : Exception(message);
+internal sealed class AuthException(string message) : Exception(message);

@@ -2,6 +2,7 @@ using System.Formats.Asn1;
 using System.Security.Cryptography;
 using System.Text;
 using Org.BouncyCastle.Math.EC.Rfc8032;
+using Quorate.Auth.Errors;
 
 namespace Quorate.Auth.Tokens;
 

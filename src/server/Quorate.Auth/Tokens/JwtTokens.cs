@@ -3,7 +3,8 @@ using System.Collections.Concurrent;
 using System.Security.Cryptography;
 using System.Text;
 using System.Text.Json;
-using Quorate.Protocol;
+using Quorate.Auth.Errors;
+using Quorate.Protocol.GoSyntax;
 
 namespace Quorate.Auth.Tokens;
 

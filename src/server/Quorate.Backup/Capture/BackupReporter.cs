@@ -1,5 +1,5 @@
-using Quorate.Server.Logging;
-using Quorate.Server.Operations.Metrics;
+using Quorate.Diagnostics.Logging;
+using Quorate.Diagnostics.Metrics;
 
 namespace Quorate.Backup.Capture;
 

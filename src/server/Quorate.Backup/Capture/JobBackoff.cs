@@ -1,3 +1,5 @@
+using Quorate.Protocol;
+
 namespace Quorate.Backup.Capture;
 
 /// <summary>
@@ -8,8 +10,8 @@ namespace Quorate.Backup.Capture;
 /// <param name="task">What the job does, for the log, such as "take a base snapshot".</param>
 internal sealed class JobBackoff(string metric, string task)
 {
-    private const long FirstPause = 2_000;
-    private const long LongestPause = 300_000;
+    private static readonly TimeSpan s_firstPause = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_longestPause = TimeSpan.FromMinutes(5);
 
     private long _notBefore;
 
@@ -28,8 +30,8 @@ internal sealed class JobBackoff(string metric, string task)
     /// <returns>The pause until the next attempt.</returns>
     public TimeSpan Fail(long now)
     {
-        long pause = Math.Min(FirstPause << Math.Min(Failures++, 16), LongestPause);
-        _notBefore = now + pause;
-        return TimeSpan.FromMilliseconds(pause);
+        TimeSpan pause = DoublingPause.At(Failures++, s_longestPause, s_firstPause);
+        _notBefore = now + (long)pause.TotalMilliseconds;
+        return pause;
     }
 }

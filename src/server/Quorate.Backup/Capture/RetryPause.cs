@@ -1,3 +1,5 @@
+using Quorate.Protocol;
+
 namespace Quorate.Backup.Capture;
 
 /// <summary>The growing pauses between attempts to reach the cluster or the store.</summary>
@@ -6,5 +8,5 @@ internal static class RetryPause
     public static readonly TimeSpan First = TimeSpan.FromMilliseconds(250);
     public static readonly TimeSpan Longest = TimeSpan.FromSeconds(10);
 
-    public static TimeSpan After(TimeSpan pause) => TimeSpan.FromTicks(Math.Clamp(2 * pause.Ticks, First.Ticks, Longest.Ticks));
+    public static TimeSpan After(TimeSpan pause) => DoublingPause.After(pause, Longest, First);
 }

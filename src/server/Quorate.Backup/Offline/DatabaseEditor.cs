@@ -1,7 +1,7 @@
 using System.Diagnostics;
 using System.Text;
+using Quorate.Diagnostics.Logging;
 using Quorate.Mvcc.Backing;
-using Quorate.Server.Logging;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;

@@ -1,5 +1,5 @@
 using Quorate.Mvcc.Backing;
-using Quorate.Server.Replication;
+using Quorate.Replication.Starting;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;

@@ -1,5 +1,5 @@
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
 
 namespace Quorate.Backup.Offline;
 

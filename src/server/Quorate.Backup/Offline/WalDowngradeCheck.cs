@@ -1,5 +1,5 @@
 using Google.Protobuf;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Storage;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;

@@ -1,7 +1,8 @@
 using Quorate.CommandLine;
+using Quorate.Protocol.Transport;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
 using Quorate.Server.Hosting;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Backup.Recovery;
 

@@ -3,9 +3,9 @@ using Quorate.Backup.Offline;
 using Quorate.Backup.Restore;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Recovering;
-using Quorate.Server.Replication;
+using Quorate.Replication.Starting;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 

@@ -2,9 +2,9 @@ using System.Net;
 using System.Net.Sockets;
 using Quorate.Client.Members;
 using Quorate.Protocol;
-using Quorate.Server.Membership;
-using Quorate.Transport;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Tls;
+using Quorate.Replication.Membership;
 
 namespace Quorate.Backup.Recovery;
 

@@ -1,7 +1,6 @@
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Starting;
 
 namespace Quorate.Backup.Recovery;
 

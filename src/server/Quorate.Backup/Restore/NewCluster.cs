@@ -1,6 +1,9 @@
+using Quorate.Diagnostics.Logging;
+using Quorate.Diagnostics.Urls;
+using Quorate.Protocol.Transport;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
 using Quorate.Server.Hosting;
-using Quorate.Server.Logging;
-using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 
 namespace Quorate.Backup.Restore;

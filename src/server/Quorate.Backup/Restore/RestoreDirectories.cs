@@ -1,4 +1,4 @@
-using Quorate.Server.Replication;
+using Quorate.Replication.Starting;
 using Quorate.Storage.Files;
 
 namespace Quorate.Backup.Restore;

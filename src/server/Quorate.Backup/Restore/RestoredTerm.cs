@@ -1,5 +1,5 @@
 using Quorate.Backup.Archive;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 

@@ -1,8 +1,8 @@
 using System.Security.Cryptography;
 using Quorate.Backup.Archive;
+using Quorate.Diagnostics.Logging;
 using Quorate.Mvcc.Backing;
-using Quorate.Server.Logging;
-using Quorate.Server.Replication;
+using Quorate.Replication.Starting;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 

@@ -5,6 +5,7 @@ using System.Xml;
 using Amazon.Runtime;
 using Amazon.S3;
 using Amazon.S3.Model;
+using Quorate.Protocol;
 
 namespace Quorate.Backup.Stores;
 
@@ -127,7 +128,7 @@ internal sealed class BucketClient : IDisposable
             }
 
             Task.Delay(pause, Options.Time).GetAwaiter().GetResult();
-            pause = pause * 2 < s_longestPause ? pause * 2 : s_longestPause;
+            pause = DoublingPause.After(pause, s_longestPause);
         }
     }
 

@@ -1,4 +1,4 @@
-using Quorate.Storage.Files;
+using Quorate.Diagnostics.Files;
 
 namespace Quorate.Backup.Stores;
 

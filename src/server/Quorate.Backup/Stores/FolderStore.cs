@@ -1,4 +1,5 @@
 using System.IO.Enumeration;
+using Quorate.Diagnostics.Files;
 using Quorate.Storage.Files;
 
 namespace Quorate.Backup.Stores;

@@ -5,7 +5,7 @@ using Amazon.Runtime.CredentialManagement;
 using Amazon.Runtime.CredentialManagement.Internal;
 using Amazon.S3;
 using Quorate.Client.Connections;
-using Quorate.Transport;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Backup.Stores;
 

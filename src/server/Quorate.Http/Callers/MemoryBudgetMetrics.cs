@@ -1,5 +1,5 @@
+using Quorate.Diagnostics.Metrics;
 using Quorate.Fairness;
-using Quorate.Server.Operations.Metrics;
 
 namespace Quorate.Http.Callers;
 

@@ -1,8 +1,8 @@
 using System.Globalization;
 using System.Text;
 using Microsoft.AspNetCore.Http;
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Text;
-using Quorate.Server.Hosting;
 
 namespace Quorate.Http.Hosting;
 

@@ -10,14 +10,14 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using Quorate.Diagnostics.Logging;
+using Quorate.Diagnostics.Metrics;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Http.Http2;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
-using Quorate.Server.Hosting;
-using Quorate.Server.Logging;
-using Quorate.Server.Operations.Metrics;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Http.Hosting;
 

@@ -1,5 +1,5 @@
 using Quorate.Fairness;
-using Quorate.Transport;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Http.Http2;
 

@@ -1,6 +1,6 @@
 using System.Buffers;
 using Microsoft.AspNetCore.Connections.Features;
-using Quorate.Transport;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Http.Listening;
 

@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Sockets;
-using Quorate.Server.Hosting;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Http.Listening;
 

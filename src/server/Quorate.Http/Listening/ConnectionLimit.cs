@@ -1,7 +1,7 @@
 using Microsoft.AspNetCore.Connections;
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Metrics;
 using Quorate.Fairness;
-using Quorate.Server.Logging;
 
 namespace Quorate.Http.Listening;
 

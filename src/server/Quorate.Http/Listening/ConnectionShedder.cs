@@ -1,8 +1,8 @@
 using System.Collections.Concurrent;
 using System.Net;
 using Microsoft.AspNetCore.Connections;
+using Quorate.Diagnostics.Logging;
 using Quorate.Fairness;
-using Quorate.Server.Logging;
 
 namespace Quorate.Http.Listening;
 

@@ -2,7 +2,7 @@ using System.IO.Pipelines;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
-using Quorate.Transport;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Http.Listening;
 

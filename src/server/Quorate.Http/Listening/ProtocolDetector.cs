@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using Quorate.Protocol;
 
 namespace Quorate.Http.Listening;
 
@@ -34,7 +35,7 @@ internal static class ProtocolDetector
 
             // The bytes so far are only a beginning of "PRI". Peeking again would return them at once, so wait a little for more.
             await Task.Delay(pause, cancellation).ConfigureAwait(false);
-            pause = pause * 2 < s_maxPause ? pause * 2 : s_maxPause;
+            pause = DoublingPause.After(pause, s_maxPause);
         }
     }
 

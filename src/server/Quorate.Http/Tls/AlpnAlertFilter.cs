@@ -1,5 +1,5 @@
 using System.IO.Pipelines;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Http.Tls;
 

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
-using Quorate.Transport.Issuing;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.Issuing;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Http.Tls;
 

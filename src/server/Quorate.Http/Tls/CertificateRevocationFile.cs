@@ -1,7 +1,7 @@
 using System.Collections.Concurrent;
 using System.Formats.Asn1;
 using System.Security.Cryptography.X509Certificates;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Http.Tls;
 

@@ -1,5 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Http.Tls;
 

@@ -1,7 +1,7 @@
 using System.Net.Security;
 using System.Reflection;
 using System.Runtime.InteropServices;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Http.Tls;
 

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
-using Quorate.Transport.NameResolution;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.NameResolution;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Http.Tls;
 

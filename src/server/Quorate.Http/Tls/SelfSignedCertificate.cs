@@ -2,9 +2,9 @@ using System.Net;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
-using Quorate.Server.Logging;
-using Quorate.Storage.Files;
-using Quorate.Transport.Tls;
+using Quorate.Diagnostics.Files;
+using Quorate.Diagnostics.Logging;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Http.Tls;
 

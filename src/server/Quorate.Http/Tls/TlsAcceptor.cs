@@ -7,10 +7,9 @@ using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
+using Quorate.Diagnostics.Logging;
 using Quorate.Http.Listening;
-using Quorate.Server.Logging;
-using Quorate.Server.Security;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Http.Tls;
 

@@ -1,17 +1,14 @@
-using System.ComponentModel;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
-using Quorate.Http.Tls;
-using Quorate.Transport.Issuing;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.Issuing;
+using Quorate.Protocol.Transport.Tls;
 
-namespace Quorate.Server.Security;
+namespace Quorate.Http.Tls;
 
 /// <summary>
 /// The TLS configuration for either clients or peers (spec 06 §10). All files are read again at every handshake.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class TlsFiles
+internal sealed class TlsFiles
 {
     public required string CertFile { get; init; }
 

@@ -5,7 +5,7 @@ using Quorate.Storage.Files;
 namespace Quorate.Mvcc.Backing;
 
 /// <summary>Maintenance: checking and copying pages, returning free space, and storing the key index.</summary>
-public sealed partial class Backend
+internal sealed partial class Backend
 {
     /// <summary>The number of pages that a step of a defragmentation moves. This takes a few milliseconds.</summary>
     public const int PagesInStep = 512;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Grpc.Core;
 using Quorate.Mvcc.Indexing;
 using Quorate.Protocol;
@@ -24,8 +23,7 @@ namespace Quorate.Mvcc.Backing;
 /// its view already replaced and closed tries again with the new one.
 /// </para>
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial class Backend : IDisposable
+internal sealed partial class Backend : IDisposable
 {
     private readonly IFileSystem _files;
     private readonly BoltOptions _options;
@@ -126,12 +124,12 @@ public sealed partial class Backend : IDisposable
     public event Action<Exception>? Damaged;
 
     /// <summary>Opens a database. Creates an empty one if the file does not exist.</summary>
-    /// <param name="checkpoint">
+    /// <param name="storedIndex">
     /// The path of the stored index (<see cref="StoredIndexFiles"/>), without the number at its end. With an index that belongs
     /// to the database, opening is quick, because it neither reads all rows nor checks all pages. If null, none is read or
-    /// written. The parameter keeps the name that it was released with.
+    /// written.
     /// </param>
-    public static Backend Open(IFileSystem files, string path, BoltOptions? options = null, string? checkpoint = null)
+    public static Backend Open(IFileSystem files, string path, BoltOptions? options = null, string? storedIndex = null)
     {
         Backend? backend = null;
         int found = 0;
@@ -146,7 +144,7 @@ public sealed partial class Backend : IDisposable
                 }
             },
         };
-        StoredIndexFiles? stored = checkpoint is null ? null : new StoredIndexFiles(files, checkpoint);
+        StoredIndexFiles? stored = storedIndex is null ? null : new StoredIndexFiles(files, storedIndex);
         BoltDatabase? database = null;
         try
         {

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace Quorate.Mvcc.Backing;
 
 /// <summary>
 /// A stored version of a key: an encoded mvccpb.KeyValue. The bytes are not copied, so they are valid only as long as the view
 /// that they came from.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly unsafe struct Row
+internal readonly unsafe struct Row
 {
     private readonly byte[]? _array;
     private readonly byte* _pointer;

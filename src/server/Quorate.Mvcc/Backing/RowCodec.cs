@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Quorate.Protocol.Wire;
 
 namespace Quorate.Mvcc.Backing;
@@ -7,8 +6,7 @@ namespace Quorate.Mvcc.Backing;
 /// Encodes and decodes mvccpb.KeyValue without the protobuf library. This saves time on every put, and guarantees the same bytes
 /// on every member, which the members' hashes depend on.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class RowCodec
+internal static class RowCodec
 {
     public static byte[] Encode(ReadOnlySpan<byte> key, long created, long modified, long version, ReadOnlySpan<byte> value,
         long lease)

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace Quorate.Mvcc.Backing;
 
 /// <summary>The decoded fields of a row (mvccpb.KeyValue).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public ref struct RowParts
+internal ref struct RowParts
 {
     public ReadOnlySpan<byte> Key;
     public ReadOnlySpan<byte> Value;

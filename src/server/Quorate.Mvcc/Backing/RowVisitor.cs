@@ -1,7 +1,4 @@
-using System.ComponentModel;
-
 namespace Quorate.Mvcc.Backing;
 
 /// <summary>Handles one row of the history. Returns false to stop the enumeration.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public delegate bool RowVisitor(long main, long sub, bool isTombstone, ReadOnlySpan<byte> value);
+internal delegate bool RowVisitor(long main, long sub, bool isTombstone, ReadOnlySpan<byte> value);

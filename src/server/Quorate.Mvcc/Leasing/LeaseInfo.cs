@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Quorate.Mvcc.Leasing;
 
 /// <summary>The state of a lease at a moment.</summary>
@@ -8,5 +6,4 @@ namespace Quorate.Mvcc.Leasing;
 /// The remaining time in whole seconds, without the fraction. It is 0 or less if the lease has expired but is not yet revoked. It
 /// is <c>long.MaxValue</c> on a member that is not the leader, because only the leader measures expiry.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record LeaseInfo(long Id, long GrantedTtl, long RemainingTtl, IReadOnlyList<byte[]> Keys);
+internal sealed record LeaseInfo(long Id, long GrantedTtl, long RemainingTtl, IReadOnlyList<byte[]> Keys);

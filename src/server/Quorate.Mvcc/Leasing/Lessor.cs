@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
@@ -20,8 +19,7 @@ namespace Quorate.Mvcc.Leasing;
 /// revocation. Otherwise a deposed leader could promise time that its successor does not grant, or end a lease that the successor
 /// has renewed.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Lessor : IKeyLeases
+internal sealed class Lessor : IKeyLeases
 {
     /// <summary>The maximum time to live in seconds.</summary>
     public const long MaxTtl = 9_000_000_000;

@@ -1,4 +1,5 @@
 using Quorate.Mvcc.Backing;
+using Quorate.Protocol;
 
 namespace Quorate.Mvcc.Watching;
 
@@ -35,7 +36,7 @@ internal readonly record struct Route(byte[] Key, bool IsPrefix)
             return new Route([], IsPrefix: true);
         }
 
-        bool isPrefix = KeyRange.EndOfPrefix(range.Start).AsSpan().SequenceEqual(range.End);
+        bool isPrefix = KeyRanges.EndOfPrefix(range.Start).AsSpan().SequenceEqual(range.End);
         int length = isPrefix ? range.Start.Length : range.Start.AsSpan().CommonPrefixLength(range.End);
         isExact = isPrefix && length <= MaxPrefixLength;
         return new Route(isExact ? range.Start : range.Start[..Math.Min(length, MaxPrefixLength)], IsPrefix: true);

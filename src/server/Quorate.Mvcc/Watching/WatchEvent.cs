@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>An event for watchers. All watchers that receive it share the same object.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class WatchEvent(Change change, long revision)
+internal sealed class WatchEvent(Change change, long revision)
 {
     /// <summary>The approximate memory overhead of an event in bytes, in addition to its key and value.</summary>
     private const int Overhead = 128;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Threading.Channels;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
@@ -17,8 +16,7 @@ namespace Quorate.Mvcc.Watching;
 /// feeds, as events or as a gap, under the lock. <c>CallerWatchFeed</c> explains why each watcher then gets every event once. The
 /// lock guards all but the thread-safe queue. It may be taken under the lock of a feed, but not the other way round.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class WatchHub
+internal sealed class WatchHub
 {
     /// <summary>The name under which work for watchers is supervised. It is essential: a failure would lose events.</summary>
     internal const string TaskName = "watches";

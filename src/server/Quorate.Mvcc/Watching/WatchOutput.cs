@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace Quorate.Mvcc.Watching;
 
 /// <summary>A response on a watch stream (spec 02 §7).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record WatchOutput
+internal sealed record WatchOutput
 {
     /// <summary>The id of the watch; -1 if a watch was refused, and in the answer to a progress request.</summary>
     public required long WatchId { get; init; }

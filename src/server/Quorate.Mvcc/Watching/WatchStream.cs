@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Runtime.ExceptionServices;
 using Quorate.Fairness;
 using Quorate.Protocol;
@@ -9,8 +8,7 @@ namespace Quorate.Mvcc.Watching;
 /// The watches of one client stream, and the queue of responses to it. Any thread may create and cancel watches. Only one thread
 /// at a time may call <see cref="ReadAsync"/>. The lock of the caller's feed guards all state.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class WatchStream : IDisposable
+internal sealed class WatchStream : IDisposable
 {
     /// <summary>The message with which a watch is refused for lack of memory. Its code is RESOURCE_EXHAUSTED.</summary>
     internal const string ShortageText = "etcdserver: no memory for another watcher; cancel some watches or try again later";

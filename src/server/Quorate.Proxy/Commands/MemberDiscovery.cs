@@ -4,8 +4,8 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
-using Quorate.Transport;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Proxy.Commands;
 

@@ -2,12 +2,12 @@ using System.Net;
 using System.Net.Sockets;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Diagnostics.Systemd;
 using Quorate.Http.Listening;
+using Quorate.Protocol.Transport.NameResolution;
 using Quorate.Proxy.Commands;
-using Quorate.Server.Logging;
-using Quorate.Transport.NameResolution;
 
 namespace Quorate.Proxy.Gateway;
 
@@ -21,8 +21,7 @@ internal static class GatewayCommand
     private static readonly TimeSpan s_defaultRetry = TimeSpan.FromMinutes(5);
 
     public static SubCommand Command { get; } = new("gateway", "start the gateway",
-        () => FlagReader.Define(reader => new GatewayOptions(reader)),
-        (flags, arguments) => StartAsync(new GatewayOptions(new FlagReader(flags)), arguments));
+        flags => _ = new GatewayOptions(flags), (flags, arguments) => StartAsync(new GatewayOptions(flags), arguments));
 
     private static async Task<int> StartAsync(GatewayOptions options, IReadOnlyList<string> arguments)
     {

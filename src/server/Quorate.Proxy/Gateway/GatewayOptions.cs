@@ -1,18 +1,19 @@
+using Quorate.CommandLine;
 using Quorate.Proxy.Commands;
 
 namespace Quorate.Proxy.Gateway;
 
 /// <summary>The flags of "etcd gateway start".</summary>
-internal sealed class GatewayOptions(FlagReader flags)
+internal sealed class GatewayOptions(FlagSet flags)
 {
-    public string ListenAddress { get; } = flags.Text("listen-addr", "127.0.0.1:23790",
-        "host:port on which to listen for client connections");
+    public string ListenAddress { get; } = flags.Declare(Flag.Text("listen-addr", "127.0.0.1:23790",
+        "host:port on which to listen for client connections"));
 
-    public IReadOnlyList<string> Endpoints { get; } = flags.List("endpoints", "127.0.0.1:2379",
-        "comma-separated host:port addresses of the etcd members");
+    public IReadOnlyList<string> Endpoints { get; } = flags.Declare(Flag.List("endpoints", "127.0.0.1:2379",
+        "comma-separated host:port addresses of the etcd members"));
 
-    public TimeSpan RetryDelay { get; } = flags.Duration("retry-delay", "1m0s",
-        "interval between attempts to reconnect to an unreachable member");
+    public TimeSpan RetryDelay { get; } = flags.Declare(Flag.Duration("retry-delay", "1m0s",
+        "interval between attempts to reconnect to an unreachable member"));
 
     public DiscoveryOptions Discovery { get; } = new(flags);
 }

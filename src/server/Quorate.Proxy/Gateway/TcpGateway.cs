@@ -1,10 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
 using Quorate.Client.Connections;
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Http.Listening;
-using Quorate.Server.Logging;
-using Quorate.Transport;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Proxy.Gateway;
 

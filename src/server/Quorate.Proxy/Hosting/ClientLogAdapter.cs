@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Quorate.Server.Logging;
+using Quorate.Diagnostics.Logging;
 using LogLevel = Microsoft.Extensions.Logging.LogLevel;
 
 namespace Quorate.Proxy.Hosting;
@@ -25,11 +25,11 @@ internal sealed class ClientLogAdapter(EtcdLog log) : ILoggerFactory, ILogger
     {
     }
 
-    private static Server.Logging.LogLevel ToEtcd(LogLevel level) => level switch
+    private static Diagnostics.Logging.LogLevel ToEtcd(LogLevel level) => level switch
     {
-        LogLevel.Trace or LogLevel.Debug => Server.Logging.LogLevel.Debug,
-        LogLevel.Information => Server.Logging.LogLevel.Info,
-        LogLevel.Warning => Server.Logging.LogLevel.Warn,
-        _ => Server.Logging.LogLevel.Error,
+        LogLevel.Trace or LogLevel.Debug => Diagnostics.Logging.LogLevel.Debug,
+        LogLevel.Information => Diagnostics.Logging.LogLevel.Info,
+        LogLevel.Warning => Diagnostics.Logging.LogLevel.Warn,
+        _ => Diagnostics.Logging.LogLevel.Error,
     };
 }

@@ -1,9 +1,9 @@
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Diagnostics.Systemd;
 using Quorate.Proxy.Api;
 using Quorate.Proxy.Commands;
-using Quorate.Server.Logging;
 
 namespace Quorate.Proxy.Hosting;
 
@@ -14,8 +14,7 @@ namespace Quorate.Proxy.Hosting;
 internal static class GrpcProxyCommand
 {
     public static SubCommand Command { get; } = new("grpc-proxy", "start the grpc proxy",
-        () => FlagReader.Define(reader => new GrpcProxyOptions(reader)),
-        (flags, _) => StartAsync(new GrpcProxyOptions(new FlagReader(flags))));
+        flags => _ = new GrpcProxyOptions(flags), (flags, _) => StartAsync(new GrpcProxyOptions(flags)));
 
     private static async Task<int> StartAsync(GrpcProxyOptions options)
     {

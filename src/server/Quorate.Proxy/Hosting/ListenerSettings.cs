@@ -2,13 +2,12 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Logging;
 using Quorate.Http.Http2;
 using Quorate.Http.Tls;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.NameResolution;
 using Quorate.Proxy.Commands;
-using Quorate.Server.Hosting;
-using Quorate.Server.Logging;
-using Quorate.Server.Security;
-using Quorate.Transport.NameResolution;
 
 namespace Quorate.Proxy.Hosting;
 

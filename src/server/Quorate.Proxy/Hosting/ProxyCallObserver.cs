@@ -1,9 +1,9 @@
 using System.Diagnostics;
 using System.Globalization;
 using Grpc.Core;
+using Quorate.Diagnostics.Logging;
 using Quorate.Http.Callers;
 using Quorate.Http.Rpc;
-using Quorate.Server.Logging;
 
 namespace Quorate.Proxy.Hosting;
 

@@ -5,9 +5,9 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.Http.Hosting;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Tls;
 using Quorate.Proxy.Metrics;
-using Quorate.Transport;
-using Quorate.Transport.Tls;
 using Endpoint = Quorate.Client.Connections.Endpoint;
 
 namespace Quorate.Proxy.Hosting;

@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Hosting;
 using Quorate.Client;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
@@ -17,7 +18,6 @@ using Quorate.Proxy.Leases;
 using Quorate.Proxy.Metrics;
 using Quorate.Proxy.Naming;
 using Quorate.Proxy.Watching;
-using Quorate.Server.Logging;
 
 namespace Quorate.Proxy.Hosting;
 

@@ -3,9 +3,9 @@ using System.Security.Cryptography.X509Certificates;
 using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Logging;
 using Quorate.Proxy.Api;
 using Quorate.Proxy.Commands;
-using Quorate.Server.Logging;
 
 namespace Quorate.Proxy.Hosting;
 
@@ -15,7 +15,7 @@ internal sealed record UpstreamSettings(EtcdClientOptions Options)
     public static async Task<UpstreamSettings> FromAsync(UpstreamFlags options, DiscoveryOptions discovery, EtcdLog log)
     {
         IReadOnlyList<SrvMemberAddress> found = await MemberDiscovery.FindAsync(discovery).ConfigureAwait(false);
-        IReadOnlyList<string> endpoints = found.Count > 0 ? [.. found.Select(target => target.Url)] : options.Endpoints.Value;
+        IReadOnlyList<string> endpoints = found.Count > 0 ? [.. found.Select(target => target.Url)] : options.Endpoints;
         if (endpoints.All(string.IsNullOrWhiteSpace))
         {
             throw new CommandException(ExitCodes.Error, "etcdclient: no available endpoints");

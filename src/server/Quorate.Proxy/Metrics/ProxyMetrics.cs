@@ -1,5 +1,4 @@
 using Quorate.Diagnostics.Metrics;
-using Quorate.Server.Operations.Metrics;
 
 namespace Quorate.Proxy.Metrics;
 

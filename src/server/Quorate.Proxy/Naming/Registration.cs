@@ -1,6 +1,6 @@
 using System.Text.Json;
 using Quorate.Client;
-using Quorate.Server.Logging;
+using Quorate.Diagnostics.Logging;
 
 namespace Quorate.Proxy.Naming;
 

@@ -329,7 +329,7 @@ internal sealed class Watcher
     {
         try
         {
-            for (TimeSpan pause = s_firstPause; ; pause = pause * 2 < s_maxPause ? pause * 2 : s_maxPause)
+            for (TimeSpan pause = s_firstPause; ; pause = DoublingPause.After(pause, s_maxPause))
             {
                 await Task.Delay(pause, cancellation).ConfigureAwait(false);
                 await reader.RequestProgressAsync().ConfigureAwait(false);

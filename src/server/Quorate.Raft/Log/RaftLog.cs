@@ -1,7 +1,8 @@
-using System.ComponentModel;
+using Quorate.Raft.Messages;
+using Quorate.Raft.Verification;
 using static Quorate.Raft.Verification.Invariant;
 
-namespace Quorate.Raft;
+namespace Quorate.Raft.Log;
 
 /// <summary>
 /// The part of the replicated log that is in memory: all entries after <see cref="CompactedIndex"/>. It also tracks which entries
@@ -14,8 +15,7 @@ namespace Quorate.Raft;
 /// replaced only above <see cref="Committed"/>, and dropped only up to <see cref="Applied"/> or in favour of a snapshot that
 /// covers them.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class RaftLog
+internal sealed class RaftLog
 {
     private readonly List<Entry> _entries = [];
     private readonly Queue<OutstandingAppend> _outstanding = [];

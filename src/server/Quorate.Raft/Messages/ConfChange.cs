@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
-namespace Quorate.Raft;
+namespace Quorate.Raft.Messages;
 
 /// <summary>
 /// The change of one member: the payload of an <see cref="EntryType.ConfChange"/> entry. The context is the host's description of
 /// the member; the core does not read it.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ConfChange(ulong Id, ConfChangeType Type, ulong NodeId, ReadOnlyMemory<byte> Context)
+internal sealed record ConfChange(ulong Id, ConfChangeType Type, ulong NodeId, ReadOnlyMemory<byte> Context)
 {
     /// <summary>Converts to the general form, which can change several members.</summary>
     public ConfChangeV2 ToV2() => new(ConfChangeTransition.Auto, [new ConfChangeSingle(Type, NodeId)], Context);

@@ -1,7 +1,4 @@
-using System.ComponentModel;
-
-namespace Quorate.Raft;
+namespace Quorate.Raft.Messages;
 
 /// <summary>One element of a <see cref="ConfChangeV2"/>.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct ConfChangeSingle(ConfChangeType Type, ulong NodeId);
+internal readonly record struct ConfChangeSingle(ConfChangeType Type, ulong NodeId);

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
-namespace Quorate.Raft;
+namespace Quorate.Raft.Messages;
 
 /// <summary>Whether a <see cref="ConfChangeV2"/> uses a joint configuration, and who ends it.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum ConfChangeTransition
+internal enum ConfChangeTransition
 {
     Auto = 0,
     JointImplicit = 1,

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
-namespace Quorate.Raft;
+namespace Quorate.Raft.Messages;
 
 /// <summary>The kinds of configuration changes.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum ConfChangeType
+internal enum ConfChangeType
 {
     AddNode = 0,
     RemoveNode = 1,

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
-namespace Quorate.Raft;
+namespace Quorate.Raft.Messages;
 
 /// <summary>
 /// A change of any number of members at once, or the request to leave a joint configuration (Ongaro's thesis §4.3;
 /// spec 08 §12.1).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ConfChangeV2(
+internal sealed record ConfChangeV2(
     ConfChangeTransition Transition, IReadOnlyList<ConfChangeSingle> Changes, ReadOnlyMemory<byte> Context)
 {
     public static readonly ConfChangeV2 Leave = new(ConfChangeTransition.Auto, [], default);

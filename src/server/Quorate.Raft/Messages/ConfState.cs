@@ -1,12 +1,9 @@
-using System.ComponentModel;
-
-namespace Quorate.Raft;
+namespace Quorate.Raft.Messages;
 
 /// <summary>
 /// A cluster configuration: the voters, the learners and, in a joint configuration, the outgoing voters (spec 08 §12.1).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ConfState
+internal sealed record ConfState
 {
     public static readonly ConfState Empty = new();
 

@@ -1,7 +1,4 @@
-using System.ComponentModel;
-
-namespace Quorate.Raft;
+namespace Quorate.Raft.Messages;
 
 /// <summary>An entry of the replicated log. It is stored and forwarded exactly as received (spec 08 §3.1).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct Entry(ulong Term, ulong Index, EntryType Type, ReadOnlyMemory<byte> Data);
+internal readonly record struct Entry(ulong Term, ulong Index, EntryType Type, ReadOnlyMemory<byte> Data);

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
-namespace Quorate.Raft;
+namespace Quorate.Raft.Messages;
 
 /// <summary>The type of an <see cref="Entry"/>'s data.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum EntryType
+internal enum EntryType
 {
     /// <summary>
     /// A request of the host. An entry of this type without data is the first entry of a new leader, or takes the place of a

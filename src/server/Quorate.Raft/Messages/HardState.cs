@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
-namespace Quorate.Raft;
+namespace Quorate.Raft.Messages;
 
 /// <summary>
 /// The state that must survive a crash in addition to the log (spec 08 §1.1). Term and vote must be durable before any message
 /// that depends on them is sent. The commit index may lag behind.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public readonly record struct HardState(ulong Term, ulong Vote, ulong Commit)
+internal readonly record struct HardState(ulong Term, ulong Vote, ulong Commit)
 {
     public bool IsEmpty => this == default;
 }

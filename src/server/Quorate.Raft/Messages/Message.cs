@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
-namespace Quorate.Raft;
+namespace Quorate.Raft.Messages;
 
 /// <summary>A message between members (raftpb.Message). Spec 08 §3 lists which type uses which fields.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Message
+internal sealed class Message
 {
     public required MessageType Type { get; init; }
 

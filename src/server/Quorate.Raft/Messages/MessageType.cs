@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
-namespace Quorate.Raft;
+namespace Quorate.Raft.Messages;
 
 /// <summary>
 /// The types of <see cref="Message"/> (spec 08 §3.3). Members send some of them only to themselves; such a message is discarded
 /// if it arrives from the network.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum MessageType
+internal enum MessageType
 {
     Hup = 0,
     Beat = 1,

@@ -1,9 +1,9 @@
 using Quorate.Protocol.Wire;
 
-namespace Quorate.Raft;
+namespace Quorate.Raft.Messages;
 
 /// <summary>Decoding of raft messages and records.</summary>
-public static partial class RaftWire
+internal static partial class RaftWire
 {
     private const int MaxDepth = 8;
 

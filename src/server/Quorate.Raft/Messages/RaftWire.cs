@@ -1,15 +1,13 @@
-using System.ComponentModel;
 using Quorate.Protocol.Wire;
 
-namespace Quorate.Raft;
+namespace Quorate.Raft.Messages;
 
 /// <summary>
 /// Encodes and decodes raftpb (proto2). Messages are written as etcd 3.4 to 3.6 write them, with every scalar field present; all
 /// versions from 3.4 to 3.7 read this form (spec 01 §4.1, 08 §3.1). Decoding treats an absent field as zero and skips unknown
 /// fields. Malformed input causes a <see cref="FormatException"/>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static partial class RaftWire
+internal static partial class RaftWire
 {
     /// <summary>The size in bytes from which <see cref="EncodeInPieces"/> does not copy the payload of an entry.</summary>
     private const int LargePayload = 4096;

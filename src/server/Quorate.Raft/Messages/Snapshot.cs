@@ -1,7 +1,4 @@
-using System.ComponentModel;
-
-namespace Quorate.Raft;
+namespace Quorate.Raft.Messages;
 
 /// <summary>The state up to an entry: the entry's place in the log, and data that only the host interprets.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record Snapshot(SnapshotMetadata Metadata, ReadOnlyMemory<byte> Data);
+internal sealed record Snapshot(SnapshotMetadata Metadata, ReadOnlyMemory<byte> Data);

@@ -1,11 +1,11 @@
-using System.ComponentModel;
+using Quorate.Raft.Messages;
+using Quorate.Raft.Verification;
 using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Raft.Quorum;
 
 /// <summary>The applied configuration and the rules for changing it (Ongaro's thesis §4; spec 08 §12.1).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record Configuration(
+internal sealed record Configuration(
     JointConfig Voters, IReadOnlySet<ulong> Learners, IReadOnlySet<ulong> LearnersNext, bool AutoLeave)
 {
     public static readonly Configuration Empty =

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace Quorate.Raft.Quorum;
 
 /// <summary>
 /// Two sets of voters. A decision needs a majority in both. Outside of a joint configuration the outgoing set is empty
 /// (spec 08 §9).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class JointConfig(MajorityConfig incoming, MajorityConfig outgoing)
+internal sealed class JointConfig(MajorityConfig incoming, MajorityConfig outgoing)
 {
     public MajorityConfig Incoming => incoming;
 

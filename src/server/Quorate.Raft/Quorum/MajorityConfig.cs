@@ -1,11 +1,9 @@
-using System.ComponentModel;
 using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Raft.Quorum;
 
 /// <summary>A set of voters that decides by majority (spec 08 §9). An empty set agrees to everything.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class MajorityConfig(IEnumerable<ulong> voters)
+internal sealed class MajorityConfig(IEnumerable<ulong> voters)
 {
     private readonly ulong[] _voters = [.. voters.Order()];
 

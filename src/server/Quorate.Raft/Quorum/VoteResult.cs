@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace Quorate.Raft.Quorum;
 
 /// <summary>The state of an election.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum VoteResult
+internal enum VoteResult
 {
     Pending,
     Lost,

@@ -1,13 +1,12 @@
-using System.ComponentModel;
+using Quorate.Raft.Verification;
 
-namespace Quorate.Raft;
+namespace Quorate.Raft.Replication;
 
 /// <summary>
 /// The append messages that a member has not yet acknowledged. Their number is limited. So is the total size of their payload,
 /// but the message added last may take it beyond that limit.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Inflights(int maxMessages, ulong maxBytes)
+internal sealed class Inflights(int maxMessages, ulong maxBytes)
 {
     private readonly Queue<(ulong LastIndex, ulong Bytes)> _messages = [];
     private ulong _bytes;

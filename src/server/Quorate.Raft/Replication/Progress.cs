@@ -1,13 +1,11 @@
-using System.ComponentModel;
-using Quorate.Raft.Replication;
+using Quorate.Raft.Messages;
 
-namespace Quorate.Raft;
+namespace Quorate.Raft.Replication;
 
 /// <summary>
 /// What the leader knows about a member's log (spec 08 §7). <see cref="Match"/> is always below <see cref="Next"/>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Progress(Inflights inflights, ulong next)
+internal sealed class Progress(Inflights inflights, ulong next)
 {
     private ulong _matchAtTick;
     private bool _hasJustAdvanced;

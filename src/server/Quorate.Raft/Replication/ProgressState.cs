@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
-namespace Quorate.Raft;
+namespace Quorate.Raft.Replication;
 
 /// <summary>How the leader sends entries to a member (spec 08 §7).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum ProgressState
+internal enum ProgressState
 {
     /// <summary>One append at a time, until the leader has found the last entry that both logs share.</summary>
     Probe,

@@ -1,17 +1,15 @@
 using System.Diagnostics;
-using Quorate.Auth;
+using Quorate.Auth.Errors;
 using Quorate.Fairness;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
+using Quorate.Replication.Health;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
 using Quorate.Replication.Starting;
-using Quorate.Server.Membership;
-using Quorate.Server.Operations;
-using Quorate.Server.Replication;
 using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Replication.Applying;

@@ -1,19 +1,15 @@
-using System.ComponentModel;
 using System.Diagnostics;
+using Quorate.Diagnostics.Logging;
+using Quorate.Diagnostics.Metrics;
 using Quorate.Protocol;
-using Quorate.Replication.Applying;
 using Quorate.Replication.Metrics;
-using Quorate.Server.Logging;
-using Quorate.Server.Operations.Metrics;
-using Quorate.Server.Replication;
 
-namespace Quorate.Server.Operations;
+namespace Quorate.Replication.Applying;
 
 /// <summary>
 /// Counts and times applied requests, and logs slow and failed ones (spec 06 §12.6, §15). Only the applier thread uses it.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ApplyObserver(MemberMetrics metrics, MemberOptions options)
+internal sealed class ApplyObserver(MemberMetrics metrics, MemberOptions options)
 {
     private readonly Dictionary<(string Operation, bool IsSuccess), Histogram> _times = [];
     private readonly Histogram _puts = metrics.ApplyTimes("Put", true);

@@ -1,5 +1,5 @@
 using Quorate.Mvcc.Backing;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Storage.Bolt;
 
 namespace Quorate.Replication.Applying;

@@ -1,7 +1,6 @@
 using Quorate.Fairness;
 using Quorate.Mvcc.Backing;
 using Quorate.Replication.Context;
-using Quorate.Server.Replication;
 using Quorate.Storage.Schema;
 using static Quorate.Raft.Verification.Invariant;
 

@@ -2,7 +2,6 @@ using Quorate.Diagnostics.Text;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Replication.Context;
-using Quorate.Server.Operations;
 
 namespace Quorate.Replication.Applying;
 

@@ -1,10 +1,9 @@
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Raft.Quorum;
 using Quorate.Replication.Context;
+using Quorate.Replication.Health;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 using Quorate.Storage.Schema;
 
 namespace Quorate.Replication.Applying;

@@ -4,7 +4,6 @@ using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Replication.Context;
 using Quorate.Replication.Queues;
-using Quorate.Server.Replication;
 using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Applying;

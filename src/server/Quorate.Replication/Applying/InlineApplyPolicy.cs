@@ -1,6 +1,6 @@
 using Quorate.Protocol;
 using Quorate.Protocol.Wire;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using static Google.Protobuf.WireFormat;
 
 namespace Quorate.Replication.Applying;

@@ -1,6 +1,5 @@
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Applying;
 

@@ -4,7 +4,6 @@ using Quorate.Mvcc;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Applying;
 

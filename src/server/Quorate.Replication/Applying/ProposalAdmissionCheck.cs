@@ -1,12 +1,11 @@
 using Google.Protobuf;
 using Google.Protobuf.Collections;
 using Quorate.Auth;
+using Quorate.Auth.Errors;
 using Quorate.Mvcc;
 using Quorate.Protocol;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Applying;

@@ -4,11 +4,10 @@ using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
 using Quorate.Mvcc.Watching;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
+using Quorate.Replication.Health;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Replication.Applying;

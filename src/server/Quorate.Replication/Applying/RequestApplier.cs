@@ -1,13 +1,13 @@
 using Google.Protobuf;
 using Quorate.Auth;
+using Quorate.Auth.Errors;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Replication.Context;
+using Quorate.Replication.Health;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Applying;
 

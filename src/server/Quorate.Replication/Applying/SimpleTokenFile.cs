@@ -2,7 +2,6 @@ using System.Buffers.Binary;
 using Google.Protobuf;
 using Quorate.Auth;
 using Quorate.Replication.Context;
-using Quorate.Server.Replication;
 using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Applying;

@@ -1,8 +1,8 @@
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
+using Quorate.Replication.Health;
 using Quorate.Replication.Queues;
 using Quorate.Replication.Starting;
-using Quorate.Server.Replication;
 using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Applying;

@@ -1,8 +1,7 @@
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
+using Quorate.Replication.Health;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Applying;
 

@@ -4,9 +4,8 @@ using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
 using Quorate.Replication.Health;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Queues;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Context;
@@ -41,7 +40,7 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
 
     public Findings Findings { get; } = new(log);
 
-    /// <inheritdoc cref="IMember.ObserveExpiries"/>
+    /// <inheritdoc cref="Running.Member.ObserveExpiries"/>
     public Action<LeaseRevokeRequest, LeaseRevokeResponse>? LeaseExpired { get; set; }
 
     /// <summary>Returns this member's report about itself, without its stalls.</summary>

@@ -1,4 +1,4 @@
-using Quorate.Server.Logging;
+using Quorate.Diagnostics.Logging;
 
 namespace Quorate.Replication.Context;
 

@@ -1,7 +1,6 @@
 using Quorate.Protocol.Verdicts;
+using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Context;
 

@@ -1,6 +1,6 @@
 using Quorate.Protocol.Verdicts;
+using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
-using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Context;
 

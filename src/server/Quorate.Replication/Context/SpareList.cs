@@ -1,5 +1,5 @@
 using Quorate.Protocol.Verdicts;
-using Quorate.Server.Membership;
+using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Context;
 
@@ -60,7 +60,7 @@ internal sealed class SpareList(MemberContext local)
 
             // If the drain request is older than the host's uptime, the host has restarted since then instead of being destroyed,
             // so it may become a voter again. If "member drain" is still running, its next request records the drain anew.
-            if (spare.HasUptimeMs && AgeOf(_drains, spare.Name)?.TotalMilliseconds > spare.UptimeMs)
+            if (AgeOf(_drains, spare.Name)?.TotalMilliseconds > spare.UptimeMs)
             {
                 _drains.Remove(spare.Name);
             }
@@ -90,7 +90,7 @@ internal sealed class SpareList(MemberContext local)
     public Spare Annotate(Spare offered, TimeSpan age = default)
     {
         Spare spare = offered.Clone();
-        if (AgeOf(_drains, spare.Name) is { } drain && (!spare.HasUptimeMs || (drain - age).TotalMilliseconds <= spare.UptimeMs))
+        if (AgeOf(_drains, spare.Name) is { } drain && (drain - age).TotalMilliseconds <= spare.UptimeMs)
         {
             spare.Obstacle = PlacementReport.Drained;
         }

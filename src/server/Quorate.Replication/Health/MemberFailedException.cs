@@ -1,7 +1,4 @@
-using System.ComponentModel;
-
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Health;
 
 /// <summary>The member stops, because continuing could damage its data or make it differ from the other members.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class MemberFailedException(string message) : Exception(message);
+internal sealed class MemberFailedException(string message) : Exception(message);

@@ -1,14 +1,12 @@
-using System.ComponentModel;
-using Quorate.Server.Operations;
+using Quorate.Diagnostics.Text;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Health;
 
 /// <summary>A part of the member that has work, and has finished none for five election timeouts and at least 5 s.</summary>
 /// <param name="Part">One of <see cref="Parts"/>; also the name of the check in <c>/readyz</c>.</param>
 /// <param name="Task">The thread or the stage of a write that makes no progress.</param>
 /// <param name="Duration">The time since its last progress.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record Stall(string Part, string Task, TimeSpan Duration)
+internal sealed record Stall(string Part, string Task, TimeSpan Duration)
 {
     internal const string Disk = "disk";
     internal const string LogOutput = "log_output";

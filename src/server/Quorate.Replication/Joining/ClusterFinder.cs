@@ -1,8 +1,7 @@
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Peers;
 
 namespace Quorate.Replication.Joining;
 

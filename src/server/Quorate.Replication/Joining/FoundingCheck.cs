@@ -1,9 +1,9 @@
 using System.Net;
 using Grpc.Core;
 using Quorate.Protocol;
-using Quorate.Server.Hosting;
-using Quorate.Server.Replication;
-using Quorate.Transport.NameResolution;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.NameResolution;
+using Quorate.Replication.Peers;
 
 namespace Quorate.Replication.Joining;
 

@@ -2,8 +2,8 @@ using Grpc.Core;
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Context;
 using Quorate.Replication.Lifecycle;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 
 namespace Quorate.Replication.Joining;
 

@@ -2,9 +2,8 @@ using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
 using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
-using Member = Quorate.Server.Replication.Member;
+using Quorate.Replication.Peers;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Replication.Joining;
 
@@ -91,7 +90,7 @@ internal sealed class JoinHostMonitor(JoinSettings settings, Member member, IJoi
         member.Findings.Report("learners", FindFullLearners(view), IsCurrent);
         (EndpointResult<HostState>[] hosts, List<EndpointResult<MemberListing>> failures) =
             await LookAsync(only: null).ConfigureAwait(false);
-        string[] known = [.. ((IMember)member).Report.Spares.SelectMany(spare => spare.ClientUrls),
+        string[] known = [.. member.Report.Spares.SelectMany(spare => spare.ClientUrls),
             .. view.Sorted.Where(peer => transport.ActiveSince(peer.Id) is not null).SelectMany(peer => peer.ClientUrls)];
         _silent = [.. failures.Where(each => each.Error is not JoinFlagException).Select(each => each.Endpoint)
             .Where(endpoint => !endpoint.IsAmong(known))];

@@ -1,5 +1,4 @@
 using Quorate.Replication.Context;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Joining;
 

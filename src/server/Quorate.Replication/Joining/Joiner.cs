@@ -1,17 +1,16 @@
 using System.Text;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
-using Quorate.Raft;
+using Quorate.Raft.Verification;
 using Quorate.Replication.Context;
 using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Running;
 using Quorate.Replication.Starting;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
-using Member = Quorate.Server.Replication.Member;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Replication.Joining;
 

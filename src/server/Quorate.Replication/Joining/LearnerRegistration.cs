@@ -1,8 +1,7 @@
 using Quorate.Fairness;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Peers;
 
 namespace Quorate.Replication.Joining;
 
@@ -188,7 +187,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
                 _candidacy?.Capacity = _candidacy.Capacity with { Doubt = $"it cannot reach {missed.Label}" };
             }
 
-            _candidacy?.MayIdle = voters.Count(each => each.Answer.Report is { KnowsHandovers: true })
+            _candidacy?.MayIdle = voters.Count(each => each.Answer.Report is not null)
                 == listing.Members.Count(member => !member.IsLearner);
         }
 

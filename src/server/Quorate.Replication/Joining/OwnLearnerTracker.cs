@@ -1,6 +1,5 @@
+using Quorate.Protocol;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Joining;
 
@@ -71,7 +70,7 @@ internal sealed class OwnLearnerTracker(MemberOptions options)
         _file.Write(TextOf(learner.PeerUrls), learner.HexId);
         if (TextOf(learner.PeerUrls) == TextOf(options.PeerUrls))
         {
-            _pause = (new(Math.Clamp(2 * _pause.Length.Ticks, s_patience.Ticks, s_longestPause.Ticks)), _time.GetTimestamp());
+            _pause = (DoublingPause.After(_pause.Length, s_longestPause, first: s_patience), _time.GetTimestamp());
         }
 
         return true;

@@ -1,7 +1,7 @@
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Peers;
+using Quorate.Replication.Running;
 
 namespace Quorate.Replication.Joining;
 

@@ -2,10 +2,9 @@ using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Context;
 using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Starting;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
-using Member = Quorate.Server.Replication.Member;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Replication.Joining;
 

@@ -1,7 +1,6 @@
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
-using Quorate.Server.Replication;
 using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Joining;

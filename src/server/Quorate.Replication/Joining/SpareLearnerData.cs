@@ -1,5 +1,4 @@
 using Quorate.Replication.Membership;
-using Quorate.Server.Replication;
 using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Joining;

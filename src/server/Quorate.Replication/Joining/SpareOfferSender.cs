@@ -2,8 +2,7 @@ using Grpc.Core;
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Peers;
 using Decision = Quorate.Protocol.Verdicts.SpareOfferResponse.Types.Outcome;
 
 namespace Quorate.Replication.Joining;
@@ -143,7 +142,7 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
         {
             { Outcome: Decision.Changed } => true,
             null => throw JoinWaitException.AsSpare(
-                "the leader runs Go etcd or Quorate before 0.5.0, which replace no dead voter"),
+                "the leader runs Go etcd, which replaces no dead voter"),
             _ => throw (isNeedless ? JoinWaitException.AsSpare(decision.Reason)
                 : new JoinWaitException("waiting for the leader to give this member a place", decision.Reason)),
         };

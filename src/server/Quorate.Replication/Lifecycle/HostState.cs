@@ -1,5 +1,4 @@
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Lifecycle;
 
@@ -12,8 +11,7 @@ internal sealed record HostState(ulong ClusterId, Lineage? Lineage, IReadOnlyLis
     IReadOnlyList<string> PeerUrls)
 {
     /// <summary>
-    /// A checksum of the member's --join list; null if it reports none, like a member without --join, Go etcd, and Quorate before
-    /// 0.6.0.
+    /// A checksum of the member's --join list; null if it reports none, like a member without --join, and Go etcd.
     /// </summary>
     public uint? JoinChecksum { get; init; }
 

@@ -1,6 +1,7 @@
 using System.Text;
 using Grpc.Core;
 using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
 using Quorate.Replication.Queues;
 

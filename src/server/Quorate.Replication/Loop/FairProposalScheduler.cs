@@ -1,6 +1,5 @@
 using Quorate.Fairness;
 using Quorate.Replication.Queues;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Loop;
 

@@ -1,6 +1,6 @@
-using Quorate.Raft;
+using Quorate.Diagnostics.Text;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
-using Quorate.Server.Operations;
 
 namespace Quorate.Replication.Loop;
 

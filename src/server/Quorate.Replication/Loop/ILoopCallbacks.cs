@@ -1,5 +1,5 @@
 using Quorate.Raft;
-using Quorate.Server.Replication;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Replication.Loop;
 
@@ -29,6 +29,6 @@ internal interface ILoopCallbacks
     /// <summary>Called when this member has applied a cluster version.</summary>
     void HandleClusterVersion();
 
-    /// <inheritdoc cref="IMember.RaiseNoSpace"/>
+    /// <inheritdoc cref="Running.Member.RaiseNoSpace"/>
     void RaiseNoSpace();
 }

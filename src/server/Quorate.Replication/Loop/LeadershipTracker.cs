@@ -1,5 +1,6 @@
 using Quorate.Mvcc.Leasing;
 using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
 using static Quorate.Raft.Verification.Invariant;
 

@@ -1,9 +1,10 @@
 using Quorate.Fairness;
 using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Queues;
-using Quorate.Server.Replication;
 using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Replication.Loop;

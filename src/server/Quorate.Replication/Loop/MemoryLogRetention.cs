@@ -1,7 +1,7 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Raft;
+using Quorate.Raft.Log;
 using Quorate.Replication.Context;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Loop;
 

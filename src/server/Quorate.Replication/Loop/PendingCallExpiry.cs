@@ -2,6 +2,7 @@ using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
 using Quorate.Replication.Queues;
 

@@ -39,7 +39,7 @@ internal sealed class ReadIndexBatcher(RaftNode node, RequestIds ids, AppliedInd
 
     public MemberLogger? Log { get; init; }
 
-    /// <inheritdoc cref="Server.Replication.MemberOptions.ChecksAllInvariants"/>
+    /// <inheritdoc cref="MemberOptions.ChecksAllInvariants"/>
     public bool ChecksAllInvariants { get; init; }
 
     public void Add(PendingRead read) => _waiting.Enqueue(read);

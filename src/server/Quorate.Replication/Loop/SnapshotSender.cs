@@ -1,5 +1,7 @@
+using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
 
@@ -83,7 +85,7 @@ internal sealed class SnapshotSender(MemberContext local, RaftNode node, Applier
         if (failed)
         {
             (_, TimeSpan last) = _failed.GetValueOrDefault(member, (0, s_firstPause / 2));
-            _failed[member] = (_time.GetTimestamp(), 2 * last < s_longestPause ? 2 * last : s_longestPause);
+            _failed[member] = (_time.GetTimestamp(), DoublingPause.After(last, s_longestPause));
         }
         else
         {

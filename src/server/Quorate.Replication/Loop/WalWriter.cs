@@ -1,9 +1,9 @@
 using System.Collections.Concurrent;
 using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Queues;
-using Quorate.Server.Operations;
-using Quorate.Server.Replication;
 using Quorate.Storage.Wal;
 using static Quorate.Raft.Verification.Invariant;
 

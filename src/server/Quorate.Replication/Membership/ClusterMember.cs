@@ -1,16 +1,13 @@
 using System.Buffers;
-using System.ComponentModel;
 using System.Text.Json;
-using Quorate.Replication.Membership;
 
-namespace Quorate.Server.Membership;
+namespace Quorate.Replication.Membership;
 
 /// <summary>
 /// A member, as the cluster stores it (spec 04 §4.3, §8.4). A member that was added to a running cluster has an empty name until
 /// it has started once.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ClusterMember(ulong Id, IReadOnlyList<string> PeerUrls, string Name, IReadOnlyList<string> ClientUrls,
+internal sealed record ClusterMember(ulong Id, IReadOnlyList<string> PeerUrls, string Name, IReadOnlyList<string> ClientUrls,
     bool IsLearner)
 {
     public bool IsStarted => Name.Length > 0;

@@ -1,21 +1,18 @@
-using System.ComponentModel;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
-using Quorate.Raft;
-using Quorate.Replication.Membership;
+using Quorate.Raft.Messages;
 using Quorate.Storage.Schema;
 
-namespace Quorate.Server.Membership;
+namespace Quorate.Replication.Membership;
 
 /// <summary>
 /// The replicated membership in the database's buckets (spec 05 §5): members, removed ids, the cluster version and a pending
 /// downgrade. Once the member runs, only the applier thread changes it; any thread may read <see cref="View"/>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ClusterStore
+internal sealed class ClusterStore
 {
     /// <summary>The key of <see cref="ClusterView.DisputedLearners"/> in the bucket "cluster". Go etcd ignores it.</summary>
     private const string DisputedKey = "quorateDisputedLearners";

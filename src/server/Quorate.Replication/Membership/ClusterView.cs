@@ -1,8 +1,6 @@
-using System.ComponentModel;
-using Quorate.Raft;
-using Quorate.Replication.Membership;
+using Quorate.Raft.Messages;
 
-namespace Quorate.Server.Membership;
+namespace Quorate.Replication.Membership;
 
 /// <summary>The membership at one point in time. Immutable.</summary>
 /// <param name="Version">
@@ -10,8 +8,7 @@ namespace Quorate.Server.Membership;
 /// all members.
 /// </param>
 /// <param name="DowngradeTarget">The target version of a pending downgrade; null if there is none.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ClusterView(
+internal sealed record ClusterView(
     ulong ClusterId,
     IReadOnlyDictionary<ulong, ClusterMember> Members,
     IReadOnlySet<ulong> Removed,

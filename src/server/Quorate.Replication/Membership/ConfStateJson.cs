@@ -1,6 +1,6 @@
 using System.Text;
 using System.Text.Json;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Replication.Membership;
 

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
-namespace Quorate.Server.Membership;
+namespace Quorate.Replication.Membership;
 
 /// <summary>The etcd versions that Quorate is compatible with.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class EtcdVersion
+internal static class EtcdVersion
 {
     /// <summary>The etcd version whose behaviour Quorate has, unless --compat-version selects an older one.</summary>
     public const string Newest = "3.7.1";

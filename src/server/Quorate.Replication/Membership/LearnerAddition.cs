@@ -1,13 +1,12 @@
 using System.Text;
 using System.Text.Json;
-using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Membership;
 
 /// <summary>The context of a change that adds a learner: the member, and the --max-learners of its proposer.</summary>
 /// <remarks>
 /// Every member checks the limit when it applies the change. If each used its own flag, one with another value would keep a
-/// different member list for good. Go etcd and releases before 0.8.0 ignore the field, and do use their own.
+/// different member list for good. Go etcd ignores the field, and does use its own.
 /// </remarks>
 internal static class LearnerAddition
 {

@@ -1,4 +1,5 @@
 using System.Text;
+using Quorate.Protocol.Text;
 using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Membership;
@@ -55,6 +56,6 @@ internal sealed class MarkerFile(IFileSystem files, string directory, string nam
     {
         using IFile file = files.Open(Path, OpenMode.Read);
         var content = new byte[Math.Min(file.Length, MaxLength)];
-        return Encoding.UTF8.GetString(content, 0, file.Read(0, content)).Trim('\0', '\uFEFF');
+        return FileText.Decode(content.AsSpan(0, file.Read(0, content))).Trim('\0');
     }
 }

@@ -1,13 +1,11 @@
 using System.Buffers.Binary;
-using System.ComponentModel;
 using System.Security.Cryptography;
 using System.Text;
 
-namespace Quorate.Server.Membership;
+namespace Quorate.Replication.Membership;
 
 /// <summary>Computes the ids of members and clusters (spec 04 §8.1).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class MemberIds
+internal static class MemberIds
 {
     /// <summary>Returns the id of an initial member of a new cluster.</summary>
     /// <param name="token">The value of --initial-cluster-token.</param>

@@ -1,7 +1,6 @@
 using System.Buffers;
 using System.Text.Encodings.Web;
 using System.Text.Json;
-using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Membership;
 

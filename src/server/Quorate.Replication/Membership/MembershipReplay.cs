@@ -1,7 +1,6 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
-using Quorate.Raft;
-using Quorate.Server.Membership;
+using Quorate.Raft.Messages;
 using Quorate.Storage.Schema;
 using Quorate.Storage.Wal;
 

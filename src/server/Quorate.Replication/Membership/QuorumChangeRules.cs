@@ -1,6 +1,5 @@
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
-using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Membership;
 

@@ -1,5 +1,5 @@
 using System.Text;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Replication.Membership;
 

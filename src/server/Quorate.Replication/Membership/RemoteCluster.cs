@@ -1,14 +1,10 @@
-using System.ComponentModel;
-using Quorate.Replication.Membership;
-
-namespace Quorate.Server.Membership;
+namespace Quorate.Replication.Membership;
 
 /// <summary>A cluster as reported by one of its members.</summary>
 /// <param name="AppliedIndex">
 /// The last index that the reporting member has applied; null from etcd's members, which omit it.
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember> Members, ulong? AppliedIndex = null)
+internal sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMember> Members, ulong? AppliedIndex = null)
 {
     /// <summary>The lineage of the reporting member; null if it has none.</summary>
     internal Lineage? Lineage { get; init; }

@@ -1,5 +1,3 @@
-using Quorate.Server.Membership;
-
 namespace Quorate.Replication.Membership;
 
 /// <summary>A running voter and the member that replaces it.</summary>

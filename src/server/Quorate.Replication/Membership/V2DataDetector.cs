@@ -1,7 +1,6 @@
 using System.Text.Json;
 using Quorate.Protocol;
-using Quorate.Raft;
-using Quorate.Server.Membership;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Replication.Membership;
 

@@ -1,17 +1,14 @@
-using System.ComponentModel;
 using System.Globalization;
 using System.Text;
 using System.Text.Json;
-using Quorate.Replication.Membership;
 
-namespace Quorate.Server.Membership;
+namespace Quorate.Replication.Membership;
 
 /// <summary>
 /// The membership in the JSON format of etcd's v2 store, which is the document of each snapshot. Members of 3.4 and 3.5 read the
 /// members and the cluster version only from there (spec 04 §6.4, 05 §3).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record V2Membership(IReadOnlyList<ClusterMember> Members, IReadOnlyList<ulong> Removed, Version? Version)
+internal sealed record V2Membership(IReadOnlyList<ClusterMember> Members, IReadOnlyList<ulong> Removed, Version? Version)
 {
     private const string Never = "0001-01-01T00:00:00Z";
 

@@ -1,13 +1,11 @@
 using System.Collections.Concurrent;
-using System.ComponentModel;
 using Grpc.Core;
-using Quorate.Server.Operations.Metrics;
+using Quorate.Diagnostics.Metrics;
 
-namespace Quorate.Server.Operations;
+namespace Quorate.Replication.Metrics;
 
 /// <summary>Metrics of gRPC calls, by method and outcome (spec 06 §15.5).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial class GrpcMetrics
+internal sealed class GrpcMetrics
 {
     private static readonly double[] s_bounds = [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10];
 

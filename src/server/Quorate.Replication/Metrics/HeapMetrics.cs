@@ -1,6 +1,6 @@
 using System.Text.Json;
+using Quorate.Diagnostics.Metrics;
 using Quorate.Fairness;
-using Quorate.Server.Operations.Metrics;
 
 namespace Quorate.Replication.Metrics;
 

@@ -1,12 +1,10 @@
-using System.ComponentModel;
 using Grpc.Core;
-using Quorate.Server.Operations.Metrics;
+using Quorate.Diagnostics.Metrics;
 
-namespace Quorate.Server.Operations;
+namespace Quorate.Replication.Metrics;
 
 /// <summary>The metrics of one gRPC method.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class MethodMetrics(bool isUnary, Counter started, Counter[] handled, Counter received, Counter sent,
+internal sealed class MethodMetrics(bool isUnary, Counter started, Counter[] handled, Counter received, Counter sent,
     Histogram? times)
 {
     internal const int CodeCount = 17;

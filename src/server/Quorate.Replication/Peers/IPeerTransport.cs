@@ -1,22 +1,20 @@
-using System.ComponentModel;
-using Quorate.Raft;
-using Quorate.Server.Membership;
+using Quorate.Raft.Messages;
+using Quorate.Replication.Membership;
 using Quorate.Storage.Bolt;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Peers;
 
 /// <summary>
 /// Connects a member with its peers. The methods for messages never wait for a socket: a message that cannot be queued is
 /// dropped, and its receiver is reported as unreachable. The member calls them from its own threads.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IPeerTransport
+internal interface IPeerTransport
 {
     /// <summary>A sentence with the progress of each long copy of a database from or to this member.</summary>
-    IEnumerable<string> Transfers => [];
+    IEnumerable<string> Transfers { get; }
 
     /// <summary>How many bytes a member has received so far of the large database that is being copied to it.</summary>
-    internal long CopiedBytes(ulong member) => 0;
+    long CopiedBytes(ulong member);
 
     /// <summary>Starts to exchange messages with peers. Received ones go to the handler.</summary>
     void Start(IPeerHandler handler);
@@ -28,7 +26,7 @@ public interface IPeerTransport
     /// member in advance, and the result is false until the member has nearly all of it. The member loop repeats the call for as
     /// long as the snapshot is needed.
     /// </summary>
-    bool PrepareSnapshot(ulong member) => true;
+    bool PrepareSnapshot(ulong member);
 
     /// <summary>
     /// Sends a snapshot together with its database, and disposes the transaction afterwards, also after a failure. The outcome is
@@ -52,41 +50,39 @@ public interface IPeerTransport
     /// The time since the last message of a peer; null if the id is not that of a peer, or if none has arrived since this member
     /// started.
     /// </summary>
-    internal TimeSpan? SinceLastContact(ulong id) => null;
+    TimeSpan? SinceLastContact(ulong id);
 
     /// <summary>
     /// Whether a peer has announced that it appends a proposal which carries a term only while it leads that term, and never
     /// forwards it. Only Quorate announces this, so false also means that the peer may run Go etcd.
     /// </summary>
-    internal bool HonoursProposalTerms(ulong id) => false;
+    bool HonoursProposalTerms(ulong id);
 
     /// <summary>The URLs of a peer, also of one that is not known to be a member yet; null if they are unknown.</summary>
-    internal IReadOnlyList<string>? UrlsOf(ulong id) => null;
+    IReadOnlyList<string>? UrlsOf(ulong id);
 
     /// <summary>Why the last request to one of these URLs has failed; null if none has, or if that is unknown.</summary>
-    internal string? LastFailureOf(IReadOnlyList<string> peerUrls) => null;
+    string? LastFailureOf(IReadOnlyList<string> peerUrls);
 
     /// <summary>
     /// Whether the last request to one of these URLs has failed because one side refused the other in the TLS handshake.
     /// </summary>
-    internal bool WasTlsRefused(IReadOnlyList<string> peerUrls) => false;
+    bool WasTlsRefused(IReadOnlyList<string> peerUrls);
 
     /// <summary>
     /// Tells a member that it is about to be removed, or that it stays after all. Completes when it has sent its clients away, or
     /// has not responded in time. It never fails.
     /// </summary>
-    internal Task AnnounceRemovalAsync(ClusterMember member, bool isWithdrawn) => Task.CompletedTask;
+    Task AnnounceRemovalAsync(ClusterMember member, bool isWithdrawn);
 
     /// <summary>Returns why nothing responds at these URLs; null if something does, even a member without an id.</summary>
-    internal Task<string?> ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
-        Task.FromResult<string?>(null);
+    Task<string?> ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation);
 
     /// <summary>
     /// Whether a member can serve a linearizable read now, which proves that it has applied all entries that were committed
     /// before this call. Members make such a read to answer /downgrade/enabled (spec 04 §4.7).
     /// </summary>
-    internal async Task<bool> CanReadAsync(ClusterMember member, CancellationToken cancellation) =>
-        await GetDowngradeEnabledAsync(member, cancellation).ConfigureAwait(false) is not null;
+    Task<bool> CanReadAsync(ClusterMember member, CancellationToken cancellation);
 
     /// <summary>
     /// Requests the list of members from peer URLs (spec 04 §4.3), one after another in the given order. Returns the first usable
@@ -103,8 +99,7 @@ public interface IPeerTransport
     /// <see cref="Start"/>.
     /// </summary>
     Task<bool> RequestDatabaseAsync(string peerUrl, ulong clusterId, ulong memberId, Storage.Files.IFile target,
-        CancellationToken cancellation) =>
-        Task.FromResult(false);
+        CancellationToken cancellation);
 
     /// <summary>Requests a member's /version; null if it does not answer.</summary>
     Task<PeerVersion?> GetVersionAsync(ClusterMember member, CancellationToken cancellation);
@@ -132,8 +127,7 @@ public interface IPeerTransport
     /// Requests the revision of a member of any cluster; null if it does not answer. It works before <see cref="Start"/>, and
     /// costs that member a hash of its data.
     /// </summary>
-    internal async Task<long?> GetRevisionAsync(ClusterMember member, ulong clusterId, CancellationToken cancellation) =>
-        (await GetHashAsync(member, 0, cancellation).ConfigureAwait(false))?.Revision;
+    Task<long?> GetRevisionAsync(ClusterMember member, ulong clusterId, CancellationToken cancellation);
 
     /// <summary>Closes all connections. No other method may be called afterwards.</summary>
     Task StopAsync();

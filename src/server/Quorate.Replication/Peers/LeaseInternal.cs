@@ -1,16 +1,14 @@
-using System.ComponentModel;
 using Google.Protobuf;
 using Quorate.Protocol;
 using Quorate.Protocol.Leases;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Peers;
 
 /// <summary>
 /// Encodes the bodies of /leases/internal (spec 04 §4.6): the client API's request or response, wrapped as field 1 of another
 /// message.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class LeaseInternal
+internal static class LeaseInternal
 {
     public static byte[] EncodeRequest(long id, bool withKeys) =>
         new LeaseInternalRequest { LeaseTimeToLiveRequest = new() { ID = id, Keys = withKeys } }.ToByteArray();

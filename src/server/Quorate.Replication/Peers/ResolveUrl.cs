@@ -1,9 +1,6 @@
-using System.ComponentModel;
-
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Peers;
 
 /// <summary>
 /// Replaces the host name in a URL by its address. Throws an <see cref="IOException"/> if the name cannot be resolved.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public delegate Task<string> ResolveUrl(string url, CancellationToken cancellation);
+internal delegate Task<string> ResolveUrl(string url, CancellationToken cancellation);

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Quorate.Raft;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Replication.Queues;
 

@@ -1,6 +1,6 @@
 using Google.Protobuf;
 using Quorate.Protocol;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Replication.Queues;
 

@@ -1,11 +1,9 @@
-using Quorate.Auth;
+using Quorate.Auth.Errors;
 using Quorate.Mvcc.Backing;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Recovering;
 

@@ -1,17 +1,14 @@
-using System.ComponentModel;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Recovering;
 using Quorate.Replication.Starting;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Recovering;
 
 /// <summary>
 /// Turns a copy of a member's data directory into a cluster of one member, after its cluster has lost the quorum (spec 04 §8.9).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class RecoveredMember
+internal static class RecoveredMember
 {
     private const string DefaultPeerUrl = "http://localhost:2380";
 

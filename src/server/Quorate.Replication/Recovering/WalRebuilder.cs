@@ -1,11 +1,9 @@
 using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
 using Quorate.Storage.Wal;

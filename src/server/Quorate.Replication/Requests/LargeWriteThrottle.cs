@@ -1,7 +1,6 @@
 using Grpc.Core;
 using Quorate.Fairness;
 using Quorate.Replication.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Requests;
 

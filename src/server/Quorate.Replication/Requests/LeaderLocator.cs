@@ -1,7 +1,6 @@
 using Quorate.Protocol;
 using Quorate.Replication.Context;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Requests;
 

@@ -3,8 +3,8 @@ using Quorate.Fairness;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Replication.Context;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 
 namespace Quorate.Replication.Requests;
 
@@ -73,7 +73,7 @@ internal sealed class LeaseRequests(MemberContext local, Lessor leases, LeaseChe
             : throw new NotPrimaryException();
     }
 
-    /// <inheritdoc cref="IMember.RenewLocalLeasesAsync"/>
+    /// <inheritdoc cref="Running.Member.RenewLocalLeasesAsync"/>
     public async Task<long[]> RenewLocalAsync(long[] ids, CancellationToken cancellation)
     {
         ulong term = local.IsLeader ? local.State.Term : throw new NotPrimaryException();

@@ -1,9 +1,7 @@
 using Quorate.Protocol;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Requests;
 

@@ -2,11 +2,10 @@ using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
+using Quorate.Raft.Replication;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Requests;
 
@@ -159,7 +158,7 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
         bool HasCaughtUp(RaftNode node) => node.Status().Progress.GetValueOrDefault(learner.Id).Match >= committed;
     }
 
-    /// <summary>Compares the data with the learner's limits. Go etcd and 0.5.0 report none, and pass.</summary>
+    /// <summary>Compares the data with the learner's limits. Go etcd reports none, and passes.</summary>
     private string FindLackOfRoom(ContactListResponse? learner)
     {
         if (learner is not { DataLimit: > 0 })

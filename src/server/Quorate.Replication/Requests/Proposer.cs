@@ -1,12 +1,11 @@
 using Google.Protobuf;
-using Quorate.Auth;
+using Quorate.Auth.Errors;
 using Quorate.Fairness;
 using Quorate.Protocol;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
 using Quorate.Replication.Queues;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Requests;
 
@@ -25,7 +24,7 @@ internal sealed class Proposer(MemberContext local, RequestIds ids, ProposalAdmi
     private readonly Inbox _inbox = local.Inbox;
     private readonly LargeWriteThrottle _largeWrites = new(local.Options.Heap, local.Options.Time);
 
-    private WriteRefusals Refusals => field ??= new(local, stores, rules, reads, _largeWrites);
+    public WriteRefusals Refusals => field ??= new(local, stores, rules, reads, _largeWrites);
 
     private int Peers => local.Cluster.Members.Count - 1;
 

@@ -31,7 +31,7 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
     /// <summary>Completes when everything that was acknowledged before the call is applied on this member.</summary>
     public ValueTask WaitAsync(CancellationToken cancellation) => Enqueue(null, false, null, cancellation)?.Done ?? default;
 
-    /// <inheritdoc cref="Server.Replication.IMember.BeginReadBarrier"/>
+    /// <inheritdoc cref="Running.Member.BeginReadBarrier"/>
     public ValueTask<object> Begin(IQueuedCall? call, CancellationToken cancellation) =>
         Enqueue(null, false, call, cancellation)?.Result ?? default;
 
@@ -53,8 +53,6 @@ internal sealed class ReadBarrier(MemberContext local, ReadIndexBatcher batcher)
         await (read?.Done ?? default).ConfigureAwait(false);
         return read?.Revoked;
     }
-
-    public Task WaitAppliedAsync(ulong index, CancellationToken cancellation) => WaitAppliedAsync(index, null, cancellation);
 
     /// <summary>
     /// Waits until this member has applied all entries that it knows to be committed. It does not ask the leader. Throws

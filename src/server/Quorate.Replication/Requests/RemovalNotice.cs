@@ -1,5 +1,5 @@
 using Quorate.Replication.Context;
-using Quorate.Server.Membership;
+using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Requests;
 

@@ -4,7 +4,6 @@ using Quorate.Protocol;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Requests;
 
@@ -22,17 +21,18 @@ internal sealed class WriteRefusals(MemberContext local, ReplicatedState stores,
     /// A learner's own quota counts only from its promotion on. The voters check theirs when they apply its clients' writes.
     /// </remarks>
     /// <param name="cost">The request's estimated size in the database, in bytes.</param>
-    public static void CheckQuota(IMember member, long cost)
+    public void CheckQuota(long cost, Action raiseNoSpace)
     {
-        long quota = member.Quota;
-        if (cost > 0 && quota > 0 && member.Backend.QuotaSize + cost >= quota && !member.IsLearner)
+        long quota = local.QuotaBytes;
+        if (cost > 0 && quota > 0 && stores.Backend.QuotaSize + cost >= quota && !local.IsLearner)
         {
-            member.RaiseNoSpace();
+            raiseNoSpace();
             throw EtcdErrors.NoSpace;
         }
 
         // The applier would refuse the request too, but only after it had taken space in the log.
-        if (cost > 0 && member.Options.Disk is { HasSpace: false } && member.Alarms.Any(each => each.Alarm == AlarmType.Nospace))
+        if (cost > 0 && local.Options.Disk is { HasSpace: false }
+            && stores.Alarms.All.Any(each => each.Alarm == AlarmType.Nospace))
         {
             throw EtcdErrors.NoSpace;
         }

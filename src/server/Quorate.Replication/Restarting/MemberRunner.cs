@@ -1,8 +1,8 @@
 using Quorate.Replication.Context;
 using Quorate.Replication.Joining;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Running;
 using Quorate.Replication.Starting;
-using Quorate.Server.Replication;
 using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Restarting;

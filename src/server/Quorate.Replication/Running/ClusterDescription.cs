@@ -1,14 +1,12 @@
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Running;
 
 /// <summary>Builds a member's response to a peer's request for /members. Transports only carry it.</summary>
 internal static class ClusterDescription
 {
-    /// <param name="statusOfAsker">From <see cref="IPeerHandler.FindStatusAsync"/>; null if the peer has no id yet.</param>
-    public static RemoteCluster Of(IMember member, Lineage? lineage, MemberIdStatus? statusOfAsker)
+    /// <param name="statusOfAsker">From <see cref="Member.FindStatusAsync"/>; null if the peer has no id yet.</param>
+    public static RemoteCluster Of(Member member, Lineage? lineage, MemberIdStatus? statusOfAsker)
     {
         // Read the index before the members, so that the list is at least as new as the index.
         ulong applied = member.AppliedIndex;

@@ -1,8 +1,8 @@
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Health;
+using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Running;
 

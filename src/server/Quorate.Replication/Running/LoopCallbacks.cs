@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
 using Quorate.Replication.Loop;
 using Quorate.Replication.Requests;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Quorate.Auth;
 using Quorate.Fairness;
 using Quorate.Mvcc;
@@ -8,28 +7,27 @@ using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
+using Quorate.Raft.Log;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
 using Quorate.Replication.Health;
 using Quorate.Replication.Loop;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Queues;
 using Quorate.Replication.Requests;
-using Quorate.Replication.Running;
 using Quorate.Replication.Starting;
-using Quorate.Server.Membership;
 using Quorate.Storage.Bolt;
 
-// The class was released in this namespace, which therefore differs from its folder.
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Running;
 
 /// <summary>
 /// One member of a cluster: the loops that replicate, write, apply and commit entries, and the resulting state. This class only
 /// passes each call to the part that handles it. <c>StartAsync</c> starts it. It ends after <see cref="StopAsync"/>, or by
 /// itself (<see cref="Stopped"/>).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
+internal sealed class Member : IPeerHandler, IAsyncDisposable
 {
     private readonly MemberParts _parts;
     private readonly MemberContext _local;
@@ -37,6 +35,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     private readonly ClusterStore _cluster;
     private readonly Proposer _proposer;
     private readonly ReadBarrier _reads;
+    private readonly Action _raiseNoSpace;
 
     private Member(MemberParts parts)
     {
@@ -46,6 +45,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
         _cluster = parts.ReplicatedState.Cluster;
         _proposer = parts.Proposer;
         _reads = parts.Reads;
+        _raiseNoSpace = parts.NoSpaceAlarm.Raise;
         Options = _local.Options;
         Id = _local.Id;
         Keyspace = parts.ReplicatedState.Keyspace;
@@ -55,6 +55,10 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
         Backend = parts.ReplicatedState.Backend;
     }
 
+    /// <summary>
+    /// Raised when the leader changes, with the id of the new leader or 0. Handlers run on the thread of the member loop and must
+    /// not block.
+    /// </summary>
     public event Action<ulong>? LeaderChanged
     {
         add => _parts.LoopCallbacks.LeaderChanged += value;
@@ -74,6 +78,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     public ulong ClusterId => _cluster.View.ClusterId;
 
+    /// <summary>The etcd version that this member announces.</summary>
     public string AdvertisedVersion => _local.AdvertisedVersion;
 
     public ClusterView Cluster => _cluster.View;
@@ -93,6 +98,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     /// </summary>
     public bool IsRestart => _local.IsRestart;
 
+    /// <summary>0 if no leader is known.</summary>
     public ulong LeaderId => _state.Leader;
 
     public bool IsLeader => _state.Leads;
@@ -108,9 +114,16 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     /// <summary>The term of the last applied entry.</summary>
     public ulong AppliedTerm => _state.AppliedTerm;
 
+    /// <summary>
+    /// Whether the member serves clients: since its start, it has published its name and client URLs in the cluster, and has
+    /// passed the checks that <see cref="MemberOptions.AwaitsAdmission"/> may require.
+    /// </summary>
     public bool IsReady => _local.IsReady;
 
-    bool IMember.KnowsMembersOf34 => Cluster.IsAtLeast(4) ? Cluster.HasMembersOf34 : _local.HasSeenPeerOf34;
+    /// <summary>
+    /// Whether some members may run etcd 3.4. Before the cluster version is decided, the versions that peers report answer that.
+    /// </summary>
+    public bool KnowsMembersOf34 => Cluster.IsAtLeast(4) ? Cluster.HasMembersOf34 : _local.HasSeenPeerOf34;
 
     /// <summary>
     /// Completes when the member may serve clients, which is not before it has published its name and client URLs.
@@ -119,11 +132,18 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     public IReadOnlyList<AlarmMember> Alarms => _parts.ReplicatedState.Alarms.All;
 
+    /// <summary>
+    /// Problems that an operator should know before they cause harm, such as members with an outdated etcd; shown in the status.
+    /// </summary>
     public IReadOnlyList<string> Warnings =>
         [.. Divergence.Warnings, .. _parts.PeerPoller.Patches.Warnings, .. _local.Transport.Transfers];
 
+    /// <summary>The storage quota in force, in bytes; 0 if there is none.</summary>
     public long Quota => _local.QuotaBytes;
 
+    /// <summary>
+    /// Completes with the reason when the member stops by itself, because it was removed from the cluster or has failed.
+    /// </summary>
     public Task<string> Stopped => _local.Lifetime.Stopped;
 
     /// <summary>The error that ended the member; null if it did not fail.</summary>
@@ -143,55 +163,71 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
 
     public string SnapshotDirectory => Options.SnapshotDirectory;
 
-    ClusterVerdict IMember.Verdict => LocalClusterHealth.Of(_local, _parts.ReplicatedState, Stalls);
+    /// <summary>How many more members the cluster can lose and what needs attention, as this member sees it.</summary>
+    public ClusterVerdict Verdict => LocalClusterHealth.Of(_local, _parts.ReplicatedState, Stalls);
 
-    Protocol.Verdicts.ContactListResponse IMember.Report => LocalClusterHealth.Report(_local, _parts.ReplicatedState, Stalls);
+    /// <summary>
+    /// This member's report on its own health and connections, from which clients and peers judge the cluster. Each call returns
+    /// a new message.
+    /// </summary>
+    public ContactListResponse Report => LocalClusterHealth.Report(_local, _parts.ReplicatedState, Stalls);
 
-    Lineage? IPeerHandler.Lineage => Lineage;
+    /// <summary>
+    /// What the member has found by comparing its keys with those of its peers, and whether it has stopped serving because of
+    /// that.
+    /// </summary>
+    public DivergenceState Divergence => _local.Divergence;
 
-    DivergenceState IMember.Divergence => Divergence;
+    public Findings Findings => _local.Findings;
 
-    internal DivergenceState Divergence => _local.Divergence;
+    /// <summary>Reports each expired lease that this member has revoked as the leader. The observer must not block.</summary>
+    public void ObserveExpiries(Action<LeaseRevokeRequest, LeaseRevokeResponse> observer) => _local.LeaseExpired = observer;
 
-    internal Findings Findings => _local.Findings;
+    /// <inheritdoc cref="AutomaticChangeLog.Recorded"/>
+    public void ObserveChanges(Action<string, string> observer) => _local.Changes.Recorded = observer;
 
-    void IMember.ObserveExpiries(Action<LeaseRevokeRequest, LeaseRevokeResponse> observer) => _local.LeaseExpired = observer;
-
-    void IMember.ObserveChanges(Action<string, string> observer) => _local.Changes.Recorded = observer;
-
-    TimeSpan? IMember.ReplacementDue =>
+    /// <inheritdoc cref="Findings.ReplacementDue"/>
+    public TimeSpan? ReplacementDue =>
         Findings.All.Any(each => each.Kind == ConcernKind.ReplacementPending) ? Findings.ReplacementDue : null;
 
-    Task<SpareOfferResponse> IMember.OfferSpareAsync(SpareOfferRequest offer) => _parts.SpareOfferHandler.RespondAsync(offer);
+    /// <summary>
+    /// Handles the offer of a host to be a spare, which waits until the cluster needs another voter. Any member adds the host to
+    /// its list of spares. If a voter is needed, the leader also takes the next step to make the host one.
+    /// </summary>
+    public Task<SpareOfferResponse> OfferSpareAsync(SpareOfferRequest offer) => _parts.SpareOfferHandler.RespondAsync(offer);
 
-    Task<DrainResponse> IMember.DrainAsync(DrainRequest request) => _parts.DrainHandler.RespondAsync(request);
+    /// <summary>
+    /// Handles a request to drain a host, which means to move its vote elsewhere. The leader's response says whether the host may
+    /// be stopped.
+    /// </summary>
+    public Task<DrainResponse> DrainAsync(DrainRequest request) => _parts.DrainHandler.RespondAsync(request);
 
     /// <inheritdoc cref="Quorate.Replication.Upkeep.Polling.RemovalCheck.HasHandedOver"/>
-    internal bool HasHandedOver => _parts.Removal.HasHandedOver;
+    public bool HasHandedOver => _parts.Removal.HasHandedOver;
 
     /// <inheritdoc cref="Quorate.Replication.Upkeep.Polling.RemovalCheck.IsReleased"/>
-    internal bool IsReleased => _parts.Removal.IsReleased;
+    public bool IsReleased => _parts.Removal.IsReleased;
 
     /// <summary>Whether a forced recovery has removed this member.</summary>
-    internal bool IsReplaced => _parts.Removal.IsReplaced;
+    public bool IsReplaced => _parts.Removal.IsReplaced;
 
     /// <summary>Whether the member has failed on a damaged database, and another member could send a whole one.</summary>
-    internal bool MayHeal => Failure is BoltException && Cluster.Members.Count > 1;
+    public bool MayHeal => Failure is BoltException && Cluster.Members.Count > 1;
 
     /// <inheritdoc cref="MemberLifetime.IsLeaving"/>
-    internal bool IsLeaving => _local.Lifetime.IsLeaving;
+    public bool IsLeaving => _local.Lifetime.IsLeaving;
 
-    internal Lineage? Lineage => _local.Lineage;
+    public Lineage? Lineage => _local.Lineage;
 
-    internal Task Published => _local.Published.Task;
+    public Task Published => _local.Published.Task;
 
-    internal PeerReports PeerReports => _local.PeerReports;
+    public PeerReports PeerReports => _local.PeerReports;
 
-    internal MemberLoop Loop => _parts.Workers.Loop;
+    public MemberLoop Loop => _parts.Workers.Loop;
 
-    internal Applier Applier => _parts.Workers.Applier;
+    public Applier Applier => _parts.Workers.Applier;
 
-    internal CancellationToken Ending => _local.Ending;
+    public CancellationToken Ending => _local.Ending;
 
     /// <summary>
     /// Starts a member from its data directory, which the first start creates. Throws <see cref="BootstrapException"/> if it
@@ -205,7 +241,7 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
         return await StartAsync(factory, identified, cancellation).ConfigureAwait(false);
     }
 
-    internal static async Task<Member> StartAsync(MemberFactory factory, Action<Member>? identified,
+    public static async Task<Member> StartAsync(MemberFactory factory, Action<Member>? identified,
         CancellationToken cancellation)
     {
         (MemberParts parts, BootstrapResult start) = await factory.CreateAsync(cancellation).ConfigureAwait(false);
@@ -244,26 +280,36 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     /// </summary>
     public void Crash() => _local.Lifetime.Crash(_parts.Workers.Abandon);
 
+    /// <summary>Returns a unique request id, in etcd's format (spec 04 §7.3).</summary>
     public ulong NextRequestId() => _proposer.NextRequestId();
 
+    /// <summary>
+    /// Proposes a request and waits until it is applied on this member. Returns the response; throws an
+    /// <see cref="EtcdException"/> if the request is refused or times out. The caller sets the user name and auth revision in the
+    /// request's header; this method sets the rest.
+    /// </summary>
     public ValueTask<object> ProposeAsync(InternalRaftRequest request, CancellationToken cancellation) =>
         _proposer.ProposeAsync(request, cancellation);
 
-    public void Propose(InternalRaftRequest request, IProposalCallback proposer, CancellationToken cancellation)
-    {
-        var call = new ProposalCallbackAdapter(proposer);
-        _local.Supervisor.Observe("call", call.ReportAsync(_proposer.Propose(request, call, cancellation)));
-    }
-
-    ValueTask<object> IMember.ProposeAsync(InternalRaftRequest request, IQueuedCall? call, CancellationToken cancellation) =>
+    /// <summary>
+    /// Proposes a request on behalf of a client's call. The request is queued fairly under that client's account, and is dropped
+    /// if the call is cancelled before its turn.
+    /// </summary>
+    public ValueTask<object> ProposeAsync(InternalRaftRequest request, IQueuedCall? call, CancellationToken cancellation) =>
         _proposer.ProposeAsync(request, cancellation, call);
 
+    /// <summary>
+    /// Completes when everything that was acknowledged before the call is applied on this member. A read of the local state is
+    /// then linearizable.
+    /// </summary>
     public ValueTask ReadBarrierAsync(CancellationToken cancellation) => _reads.WaitAsync(cancellation);
 
-    ValueTask<object> IMember.BeginReadBarrier(IQueuedCall? call, CancellationToken cancellation) =>
+    /// <summary>
+    /// Like <see cref="ReadBarrierAsync"/>, but the wait also ends if the client's call is cancelled. The result has no meaning;
+    /// the method only has the return type of a proposal so that callers can await both in the same way.
+    /// </summary>
+    public ValueTask<object> BeginReadBarrier(IQueuedCall? call, CancellationToken cancellation) =>
         _reads.Begin(call, cancellation);
-
-    public Task WaitAppliedAsync(ulong index, CancellationToken cancellation) => _reads.WaitAppliedAsync(index, cancellation);
 
     /// <summary>
     /// Waits until this member has applied all entries that it knows to be committed. Throws
@@ -277,12 +323,14 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public Task RemoveMemberAsync(ulong id, CancellationToken cancellation) =>
         _parts.MembershipRequests.RemoveAsync(id, Timeout.InfiniteTimeSpan, cancellation);
 
-    Task IMember.RemoveMemberAsync(ulong id, TimeSpan notice, CancellationToken cancellation) =>
+    /// <summary>Removes a member, and gives it at most the time <c>notice</c> to send its clients away first.</summary>
+    public Task RemoveMemberAsync(ulong id, TimeSpan notice, CancellationToken cancellation) =>
         _parts.MembershipRequests.RemoveAsync(id, notice, cancellation);
 
     public Task UpdateMemberAsync(ulong id, IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
         _parts.MembershipRequests.UpdateAsync(id, peerUrls, cancellation);
 
+    /// <summary>Promotes a learner to a voter. A follower forwards the request to the leader, with the caller's token.</summary>
     public Task PromoteMemberAsync(ulong id, string? token, CancellationToken cancellation) =>
         _parts.MembershipRequests.PromoteAsync(id, token, cancellation);
 
@@ -299,31 +347,55 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     /// </summary>
     public Task HandOverAsync(CancellationToken cancellation = default) => _parts.Leadership.HandOverAsync(cancellation);
 
+    /// <summary>
+    /// Renews a lease on the leader. Returns its TTL in seconds, or 0 if it is unknown or expired (spec 02 §11.2).
+    /// </summary>
     public Task<long> RenewLeaseAsync(long id, CancellationToken cancellation) =>
         _parts.Leases.RenewAsync(id, call: null, cancellation);
 
-    Task<long> IMember.RenewLeaseAsync(long id, IQueuedCall? call, CancellationToken cancellation) =>
+    /// <summary>
+    /// Renews a lease on behalf of a client's call. If renewals have to wait for a connection to the leader, callers take turns.
+    /// </summary>
+    public Task<long> RenewLeaseAsync(long id, IQueuedCall? call, CancellationToken cancellation) =>
         _parts.Leases.RenewAsync(id, call, cancellation);
 
+    /// <summary>Reads a lease's TTL and keys on the leader (spec 02 §11.4). The response has no header yet.</summary>
     public Task<LeaseTimeToLiveResponse> LeaseTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation) =>
         _parts.Leases.TimeToLiveAsync(id, withKeys, cancellation);
 
+    /// <summary>
+    /// Renews a lease if this member is the leader, otherwise throws. It also serves the renewals that followers forward. Returns
+    /// the TTL in seconds, or null if the lease is unknown or expired.
+    /// </summary>
     public async Task<long?> RenewLocalLeaseAsync(long id, CancellationToken cancellation) =>
         await _parts.Leases.RenewLocalAsync(id, cancellation).ConfigureAwait(false) is > 0 and long ttl ? ttl : null;
 
-    Task<long[]> IMember.RenewLocalLeasesAsync(long[] ids, CancellationToken cancellation) =>
+    /// <summary>
+    /// Like <see cref="RenewLocalLeaseAsync"/> for many leases, with a single confirmation by a quorum. Returns their TTLs in
+    /// seconds, with 0 for each lease that must be renewed by a request of its own.
+    /// </summary>
+    public Task<long[]> RenewLocalLeasesAsync(long[] ids, CancellationToken cancellation) =>
         _parts.Leases.RenewLocalAsync(ids, cancellation);
 
     public Task<LeaseTimeToLiveResponse> LocalLeaseTimeToLiveAsync(long id, bool withKeys, CancellationToken cancellation) =>
         _parts.Leases.LocalTimeToLiveAsync(id, withKeys, cancellation);
 
+    /// <summary>
+    /// Commits everything applied so far to the database, and opens a read transaction that includes it. The caller disposes the
+    /// transaction.
+    /// </summary>
     public Task<BoltReadTransaction> SnapshotAsync(CancellationToken cancellation) =>
         _parts.Maintenance.SnapshotAsync(cancellation);
 
     public Task DefragmentAsync(CancellationToken cancellation) => _parts.Maintenance.DefragmentAsync(cancellation);
 
+    /// <summary>Raises the NOSPACE alarm for this member, unless it is raised already or being raised. Does not wait.</summary>
     public void RaiseNoSpace() => _parts.NoSpaceAlarm.Raise();
 
+    /// <inheritdoc cref="WriteRefusals.CheckQuota"/>
+    public void CheckQuota(long cost) => _proposer.Refusals.CheckQuota(cost, _raiseNoSpace);
+
+    /// <summary>The state of the consensus core. On the leader it includes the progress of each member.</summary>
     public Task<RaftStatus> StatusAsync(CancellationToken cancellation) => OnLoopAsync(node => node.Status(), cancellation);
 
     public void Receive(Message message) => _parts.Peers.Receive(message);
@@ -337,36 +409,34 @@ public sealed class Member : IMember, IPeerHandler, IAsyncDisposable
     public void ReportSnapshot(ulong id, bool failed) =>
         _local.Inbox.Post(new LoopEvent(failed ? LoopEventKind.SnapshotFailed : LoopEventKind.SnapshotSent, id));
 
-    public void ReportRemoved() => ((IPeerHandler)this).ReportRemoved(reporter: 0);
-
-    void IPeerHandler.ReportRemoved(ulong reporter) =>
+    public void ReportRemoved(ulong reporter) =>
         _local.Supervisor.Observe("removal", _parts.Removal.EndIfConfirmedAsync(reporter));
 
-    Task IPeerHandler.ReceiveRemovalNoticeAsync(bool isWithdrawn) => RemovalNotice.ReceiveAsync(_local, isWithdrawn);
+    public Task ReceiveRemovalNoticeAsync(bool isWithdrawn) => RemovalNotice.ReceiveAsync(_local, isWithdrawn);
 
-    void IPeerHandler.ReportStopped(ulong id) => _local.Inbox.Post(new LoopEvent(LoopEventKind.Stopped, id));
+    public void ReportStopped(ulong id) => _local.Inbox.Post(new LoopEvent(LoopEventKind.Stopped, id));
 
-    void IPeerHandler.ReportStranger(ulong id, IReadOnlyList<string> urls) => _parts.LostDataCheck.CheckUnknownPeer(id, urls);
+    public void ReportStranger(ulong id, IReadOnlyList<string> urls) => _parts.LostDataCheck.CheckUnknownPeer(id, urls);
 
-    Task<MemberIdStatus?> IPeerHandler.FindStatusAsync(ulong id, CancellationToken cancellation) =>
+    public Task<MemberIdStatus?> FindStatusAsync(ulong id, CancellationToken cancellation) =>
         _parts.Peers.FindStatusAsync(id, cancellation);
 
-    internal MemberIdStatus? FindStanding(RaftLog log, ulong id) => _parts.Peers.FindStanding(log, id);
+    public MemberIdStatus? FindStanding(RaftLog log, ulong id) => _parts.Peers.FindStanding(log, id);
 
-    internal Task<T> OnLoopAsync<T>(Func<RaftNode, T> function, CancellationToken cancellation) =>
+    public Task<T> OnLoopAsync<T>(Func<RaftNode, T> function, CancellationToken cancellation) =>
         _local.OnLoopAsync(function, cancellation);
 
-    internal ValueTask<object> ProposeRaw(ulong id, byte[] data, CancellationToken cancellation) =>
+    public ValueTask<object> ProposeRaw(ulong id, byte[] data, CancellationToken cancellation) =>
         _proposer.ProposeRaw(id, data, cancellation);
 
-    internal void BeginServing() => _local.SetReady();
+    public void BeginServing() => _local.SetReady();
 
     /// <summary>Sets what runs before the member ends because a recovery has replaced it.</summary>
-    internal void WhenReplaced(Func<Task> action) => _parts.Removal.Replaced = action;
+    public void WhenReplaced(Func<Task> action) => _parts.Removal.Replaced = action;
 
-    internal void Retire(IReadOnlyList<ClusterMember> remaining) => _parts.Removal.BeginEnd(TimeSpan.Zero, remaining);
+    public void Retire(IReadOnlyList<ClusterMember> remaining) => _parts.Removal.BeginEnd(TimeSpan.Zero, remaining);
 
-    internal Task EndAsync(string reason) => _local.Lifetime.EndAsync(reason);
+    public Task EndAsync(string reason) => _local.Lifetime.EndAsync(reason);
 
-    internal void Fail(string what, Exception error) => _local.Lifetime.Fail(what, error);
+    public void Fail(string what, Exception error) => _local.Lifetime.Fail(what, error);
 }

@@ -1,12 +1,11 @@
-using Quorate.Auth;
+using Quorate.Auth.Errors;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Mvcc.Backing;
-using Quorate.Raft;
+using Quorate.Raft.Verification;
 using Quorate.Replication.Context;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Starting;
-using Quorate.Replication.Upkeep.Alarms;
-using Quorate.Server.Replication;
 using Quorate.Storage;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
@@ -39,7 +38,6 @@ internal sealed class MemberFactory(MemberOptions given, IPeerTransport transpor
     public async Task<(MemberParts Parts, BootstrapResult Start)> CreateAsync(CancellationToken cancellation)
     {
         (MemberParts parts, BootstrapResult start) = await UseAsync(Create, cancellation).ConfigureAwait(false);
-        await UpgradeMemoryCheck.RunAsync(parts.Local, parts.ReplicatedState.Keyspace, cancellation).ConfigureAwait(false);
         _opened = null;
         return (parts, start);
     }

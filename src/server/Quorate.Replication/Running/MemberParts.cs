@@ -3,6 +3,8 @@ using Quorate.Raft;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
 using Quorate.Replication.Loop;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Queues;
 using Quorate.Replication.Requests;
 using Quorate.Replication.Spares;
@@ -12,8 +14,6 @@ using Quorate.Replication.Upkeep.Alarms;
 using Quorate.Replication.Upkeep.Corruption;
 using Quorate.Replication.Upkeep.Polling;
 using Quorate.Replication.Upkeep.Stalls;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 using Quorate.Storage;
 
 namespace Quorate.Replication.Running;

@@ -4,7 +4,6 @@ using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
 using Quorate.Replication.Loop;
 using Quorate.Replication.Queues;
-using Quorate.Server.Replication;
 using Quorate.Storage;
 using Quorate.Storage.Files;
 

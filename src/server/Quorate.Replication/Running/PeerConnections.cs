@@ -1,9 +1,9 @@
-using Quorate.Raft;
+using Quorate.Raft.Log;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Upkeep.Polling;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Running;
 

@@ -5,8 +5,6 @@ using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 using Outcome = Quorate.Protocol.Verdicts.DrainResponse.Types.Outcome;
 
 namespace Quorate.Replication.Spares;

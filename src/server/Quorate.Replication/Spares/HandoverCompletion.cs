@@ -1,7 +1,5 @@
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Spares;
 
@@ -83,8 +81,8 @@ internal sealed class HandoverCompletion(MemberContext local, SeatChangeProposer
         }
 
         // A leader that removed itself would cause an election, so it transfers the leadership, and the next leader removes it.
-        // It removes itself only if no other responding voter reports that its release completes handovers.
-        bool WouldComplete(ulong id) => up.GetValueOrDefault(id) is { KnowsHandovers: true };
+        // It removes itself only if no other responding voter runs Quorate, because Go etcd completes no handover.
+        bool WouldComplete(ulong id) => up.GetValueOrDefault(id) is not null;
         if (predecessor.Id == local.Id && up.Keys.Any(WouldComplete))
         {
             await local.OnLoopAsync(node => node.HandOver(WouldComplete), local.Ending).ConfigureAwait(false);

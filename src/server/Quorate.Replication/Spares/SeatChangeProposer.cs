@@ -1,8 +1,7 @@
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Requests;
-using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Spares;
 

@@ -1,7 +1,6 @@
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Spares;
 
@@ -128,7 +127,7 @@ internal sealed class SeatFinder(MemberContext local, ClusterView view, Func<ulo
                 $"the cluster has more than {spare.Voters} voters, and only an operator shrinks it", silent),
             null => new SeatDecision(IsFree: false,
                 $"no majority confirms that {silent.Label} is silent: the others do not respond, or "
-                + "run Go etcd or Quorate before 0.5.0, which cannot tell", silent),
+                + "run Go etcd, which cannot tell", silent),
             { } silence => new SeatDecision(silence >= patience,
                 $"{silent.Label} was silent for {PlacementReport.Text(silence)}", silent)
             {

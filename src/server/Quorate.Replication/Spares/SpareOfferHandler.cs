@@ -1,12 +1,11 @@
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
-using Quorate.Server.Membership;
 using Outcome = Quorate.Protocol.Verdicts.SpareOfferResponse.Types.Outcome;
 
 namespace Quorate.Replication.Spares;

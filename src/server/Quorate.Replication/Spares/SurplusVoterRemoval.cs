@@ -1,7 +1,6 @@
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
 using Outcome = Quorate.Protocol.Verdicts.DrainResponse.Types.Outcome;
 
 namespace Quorate.Replication.Spares;

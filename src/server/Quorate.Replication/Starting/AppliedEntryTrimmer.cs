@@ -1,4 +1,5 @@
-using Quorate.Raft;
+using Quorate.Raft.Log;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
 using Quorate.Storage.Wal;
 

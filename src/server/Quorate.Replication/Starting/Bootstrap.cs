@@ -1,11 +1,11 @@
 using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
-using Quorate.Raft;
+using Quorate.Raft.Log;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Peers;
 using Quorate.Storage;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;

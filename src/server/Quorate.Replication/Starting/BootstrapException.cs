@@ -19,9 +19,6 @@ public class BootstrapException : Exception
     /// <summary>The cause in plain words and what the operator can do about it; null if the message says it all.</summary>
     public string? Advice { get; init; }
 
-    /// <summary>Whether a service manager must not repeat the start, because a later attempt could miss the danger.</summary>
-    internal bool ForbidsRestart { get; init; }
-
     /// <summary>Whether the cause is that the member began without data, although a member with its id has run before.</summary>
     internal bool HasRunBefore { get; init; }
 

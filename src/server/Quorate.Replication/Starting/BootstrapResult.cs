@@ -1,8 +1,7 @@
 using Quorate.Mvcc.Backing;
-using Quorate.Raft;
+using Quorate.Raft.Log;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Starting;

@@ -1,6 +1,5 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Replication.Context;
-using Quorate.Server.Replication;
 using Quorate.Storage;
 using Quorate.Storage.Bolt;
 

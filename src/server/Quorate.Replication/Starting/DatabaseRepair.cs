@@ -1,10 +1,9 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Peers;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 

@@ -1,21 +1,17 @@
-using System.ComponentModel;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Starting;
-using Quorate.Server.Membership;
 using Quorate.Storage;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
 using Quorate.Storage.Wal;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Starting;
 
 /// <summary>The state of a member according to the log and the database in its data directory.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record DirectoryReport
+internal sealed record DirectoryReport
 {
     public required string Path { get; init; }
 

@@ -1,8 +1,7 @@
-using Quorate.Raft;
+using Quorate.Raft.Verification;
 using Quorate.Replication.Context;
 using Quorate.Replication.Health;
 using Quorate.Replication.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Starting;
 

@@ -1,6 +1,5 @@
 using Quorate.Replication.Context;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Starting;
 

@@ -1,5 +1,4 @@
 using Quorate.Replication.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Starting;
 

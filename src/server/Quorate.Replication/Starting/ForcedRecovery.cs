@@ -1,6 +1,5 @@
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
 using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Starting;

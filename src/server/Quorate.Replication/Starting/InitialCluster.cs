@@ -1,16 +1,16 @@
-using System.ComponentModel;
+using Quorate.Protocol.Transport;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 using Quorate.Server.Hosting;
-using Quorate.Server.Membership;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Starting;
 
 /// <summary>
 /// The configured members of a new cluster, with checks of their consistency. The checks throw a <see cref="BootstrapException"/>
 /// with etcd's message (spec 06 §7.3, rules 19 to 22).
 /// </summary>
 /// <param name="Members">The names of the members with their peer URLs.</param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<string> PeerUrls)> Members)
+internal sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<string> PeerUrls)> Members)
 {
     /// <summary>
     /// Parses the value of --initial-cluster into names with their peer URLs. Throws an <see cref="OptionsException"/> if it is

@@ -1,5 +1,5 @@
-using Quorate.Raft;
-using Quorate.Server.Membership;
+using Quorate.Raft.Messages;
+using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Starting;
 

@@ -1,22 +1,18 @@
-using System.ComponentModel;
 using System.Text;
 using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Starting;
-using Quorate.Server.Membership;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
 using Quorate.Storage.Wal;
 
-namespace Quorate.Server.Replication;
+namespace Quorate.Replication.Starting;
 
 /// <summary>Creates the files of a member whose new cluster starts from a snapshot of another cluster (spec 05 §13.3).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class RestoredMember
+internal static class RestoredMember
 {
     /// <summary>The directory beside "member" in which "etcdutl snapshot restore" works until all files are complete.</summary>
     public const string UnfinishedDirectory = "member.restoring";

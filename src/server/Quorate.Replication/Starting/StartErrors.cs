@@ -1,5 +1,4 @@
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Starting;
 

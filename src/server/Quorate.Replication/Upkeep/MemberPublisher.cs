@@ -4,7 +4,6 @@ using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Requests;
 using Quorate.Replication.Upkeep.Versions;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep;
 

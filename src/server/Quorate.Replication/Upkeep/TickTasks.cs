@@ -1,17 +1,17 @@
 using Quorate.Raft;
 using Quorate.Replication.Applying;
+using Quorate.Replication.Background;
 using Quorate.Replication.Context;
 using Quorate.Replication.Requests;
 using Quorate.Replication.Upkeep.Leadership;
 using Quorate.Replication.Upkeep.Stalls;
 using Quorate.Replication.Upkeep.Versions;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep;
 
 /// <summary>
 /// Starts the member's periodic tasks from the ticks of its loop. Nothing here blocks the loop. Tasks with their own timers are
-/// in <see cref="Server.Operations.BackgroundTasks"/>.
+/// in <see cref="BackgroundTasks"/>.
 /// </summary>
 internal sealed class TickTasks(MemberContext local, Applier applier, Proposer proposer, ReadBarrier reads,
     LeaseCheckpoints checkpoints, ProgressMonitor progress)

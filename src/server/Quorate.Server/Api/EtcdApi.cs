@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
@@ -7,12 +6,13 @@ using Microsoft.Extensions.DependencyInjection;
 using Quorate.Fairness;
 using Quorate.Http.Http2;
 using Quorate.Http.Rpc;
+using Quorate.Replication;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Endpoints;
 using Quorate.Server.Api.Gateway;
 using Quorate.Server.Api.Rpc;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Api.Tenants;
-using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api;
 
@@ -20,8 +20,7 @@ namespace Quorate.Server.Api;
 /// Everything that a member serves to clients: gRPC, the JSON gateway, health and metrics (spec 01, 03 §8, §9). A listener
 /// registers the required services with <see cref="AddTo"/>, and passes its requests on with <see cref="Map"/>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial class EtcdApi
+internal sealed class EtcdApi
 {
     private readonly ServiceContext _context;
     private readonly GrpcServices _services;

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace Quorate.Server.Browser;
 
 /// <summary>Whether the member serves the browser console (<c>--console</c>).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum ConsoleMode
+internal enum ConsoleMode
 {
     /// <summary>The console is served, and its users can make the changes that their permissions allow.</summary>
     On,

@@ -2,9 +2,10 @@ using System.Buffers;
 using System.Text.Json;
 using Google.Protobuf;
 using Quorate.Auth;
-using Quorate.Mvcc;
-using Quorate.Server.Operations;
-using Quorate.Server.Replication;
+using Quorate.Auth.Errors;
+using Quorate.Protocol;
+using Quorate.Replication;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Browser;
 
@@ -27,7 +28,7 @@ internal sealed class LoadAndRevisionHistory
 
     private static readonly TimeSpan s_step = TimeSpan.FromSeconds(5);
 
-    private readonly IMember _member;
+    private readonly Member _member;
     private readonly Lock _lock = new();
     private readonly Queue<LoadSample> _samples = new();
     private readonly Queue<(long Seconds, long Revision)> _times = new();
@@ -35,7 +36,7 @@ internal sealed class LoadAndRevisionHistory
     private long _lastRevision;
     private int _steps;
 
-    public LoadAndRevisionHistory(IMember member)
+    public LoadAndRevisionHistory(Member member)
     {
         _member = member;
         _timer = member.Options.Time.CreateTimer(static state => ((LoadAndRevisionHistory)state!).Tick(), this, TimeSpan.Zero,
@@ -123,7 +124,7 @@ internal sealed class LoadAndRevisionHistory
         try
         {
             _member.Auth.CheckRange(caller, ByteString.CopyFrom(prefix.Length == 0 ? [0] : prefix),
-                ByteString.CopyFrom(KeyRange.EndOfPrefix(prefix)));
+                ByteString.CopyFrom(KeyRanges.EndOfPrefix(prefix)));
             return true;
         }
         catch (Exception refusal) when (refusal is EtcdException or AuthException)

@@ -3,15 +3,18 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
+using Quorate.Protocol.Transport;
 using Quorate.Server.Api;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Endpoints;
 using Quorate.Server.Hosting.Network;
-using Quorate.Server.Logging;
-using Member = Quorate.Server.Replication.Member;
+using Quorate.Server.Hosting.Settings;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Hosting;
 

@@ -1,7 +1,7 @@
+using Quorate.Diagnostics.Logging;
 using Quorate.Replication;
 using Quorate.Replication.Joining;
 using Quorate.Server.Hosting.Joining;
-using Quorate.Server.Logging;
 
 namespace Quorate.Server.Hosting;
 

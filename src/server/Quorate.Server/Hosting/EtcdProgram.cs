@@ -1,34 +1,32 @@
 using System.Collections;
-using System.ComponentModel;
 using System.Net.Sockets;
 using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
-using Quorate.Auth;
+using Quorate.Auth.Errors;
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Processes;
+using Quorate.Diagnostics.Settings;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Diagnostics.Systemd;
-using Quorate.Raft;
+using Quorate.Raft.Verification;
 using Quorate.Replication.Restarting;
 using Quorate.Server.Api.Services;
+using Quorate.Server.Hosting.Configuration;
 using Quorate.Server.Hosting.Discovery;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Hosting.Network;
+using Quorate.Server.Hosting.Settings;
 using Quorate.Server.Hosting.Startup;
-using Quorate.Server.Logging;
 using Quorate.Server.Replication;
 using Quorate.Storage;
 
 namespace Quorate.Server.Hosting;
 
 /// <summary>The program etcd: takes the arguments and returns the exit code (spec 06 §1, §7, §11.5).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static partial class EtcdProgram
+internal static partial class EtcdProgram
 {
     private const int Failed = 1;
     private const int Misused = 2;
-
-    /// <summary>EX_CONFIG of sysexits.h, after which our systemd unit does not start the member again.</summary>
-    private const int Declined = 78;
 
     private const string Replacement =
         "the data directory is older than what this member has acknowledged, as after a restored machine snapshot: "
@@ -187,7 +185,7 @@ public static partial class EtcdProgram
                 return 0;
             case RunOutcome.Fail { StartError: { } error }:
                 LogFailedStart(error, options, log);
-                return error is BootstrapException { ForbidsRestart: true } ? Declined : Failed;
+                return Failed;
             default:
                 log.Fatal("server error", Explain(await starter.Server!.Stopped.ConfigureAwait(false), starter.Server.Failure));
                 return Failed;

@@ -3,11 +3,12 @@ using Microsoft.Extensions.Hosting;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
+using Quorate.Protocol.Transport;
+using Quorate.Replication.Background;
+using Quorate.Replication.Running;
 using Quorate.Server.Hosting.Certificates;
 using Quorate.Server.Hosting.Network;
-using Quorate.Server.Operations;
 using Quorate.Server.Peers;
-using Quorate.Server.Security;
 using Quorate.Storage.Files;
 
 namespace Quorate.Server.Hosting;

@@ -1,18 +1,18 @@
 using Microsoft.AspNetCore.Builder;
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Http.Callers;
+using Quorate.Replication.Background;
 using Quorate.Server.Api;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Hosting.Diagnostics;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Hosting.Settings;
-using Quorate.Server.Logging;
-using Quorate.Server.Operations;
-using Quorate.Server.Operations.Corruption;
 using Quorate.Server.Peers;
 using Quorate.Server.Recording;
 using Quorate.Server.Replication;
-using Member = Quorate.Server.Replication.Member;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Hosting;
 
@@ -53,7 +53,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
         _tracing = options.Tracing.Enable.Value ? new Tracing(options.Tracing, log) : null;
     }
 
-    public IMember Member => _member;
+    internal Member Member => _member;
 
     /// <summary>The URLs under which clients reach the member, including ports that the system has chosen.</summary>
     public IReadOnlyList<string> ClientUrls => _options.Clustering.AdvertiseClientUrls.Texts;
@@ -66,6 +66,17 @@ public sealed partial class EtcdServer : IAsyncDisposable
     /// by <see cref="StopAsync"/>.
     /// </summary>
     public Task<string> Stopped => _member.Stopped;
+
+    // What Quorate.Testing needs to advance the time of leases. It is built without the inner projects.
+    internal bool IsLeader => _member.IsLeader;
+
+    internal bool ExpiresLeases => _member.Leases.IsPrimary;
+
+    internal bool HasExpiredLease => _member.Leases.HasExpiredLease();
+
+    internal ulong CommittedIndex => _member.CommittedIndex;
+
+    internal ulong AppliedIndex => _member.AppliedIndex;
 
     internal Supervisor Supervisor => _member.Options.Supervisor;
 
@@ -85,21 +96,17 @@ public sealed partial class EtcdServer : IAsyncDisposable
     /// Whether the member stopped because its database is damaged, and its cluster has other members. The next start then tries
     /// to copy the database of one of them.
     /// </summary>
-    public bool MayHeal => _member.MayHeal;
-
-    /// <summary>
-    /// Starts a member and returns when it serves clients and, if it joins a cluster as a future voter, has been promoted. Throws
-    /// an <see cref="OptionsException"/>, <see cref="StartException"/>, <see cref="BootstrapException"/> or
-    /// <see cref="IOException"/> if the settings, the files or the cluster do not allow it.
-    /// </summary>
-    public static Task<EtcdServer> StartAsync(EtcdOptions options, EtcdLog log, CancellationToken cancellation = default) =>
-        new EtcdServerStarter(options, log).RunAsync(cancellation);
+    internal bool MayHeal => _member.MayHeal;
 
     /// <summary>
     /// Starts a member inside another program, and returns when it serves clients and, if it joins a cluster as a future voter,
     /// has been promoted.
     /// </summary>
     /// <exception cref="ArgumentException">A flag has an unknown name or an invalid value.</exception>
+    /// <exception cref="OptionsException">The settings contradict each other.</exception>
+    /// <exception cref="StartException">A certificate, a directory or another part of the host cannot be used.</exception>
+    /// <exception cref="BootstrapException">The data directory or the cluster does not allow the start.</exception>
+    /// <exception cref="IOException">A port or a file cannot be opened, or the member has stopped during its start.</exception>
     public static Task<EtcdServer> StartAsync(EtcdServerOptions options, CancellationToken cancellation = default) =>
         StartAsync(options, portsBound: null, cancellation);
 

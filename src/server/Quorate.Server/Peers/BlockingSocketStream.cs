@@ -1,6 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
-using Quorate.Transport;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Server.Peers;
 

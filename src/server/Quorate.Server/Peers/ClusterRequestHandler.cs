@@ -5,10 +5,8 @@ using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Quorate.Mvcc;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Requests;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Running;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 using static Quorate.Server.Peers.PeerHttpHelpers;
 
 namespace Quorate.Server.Peers;
@@ -17,7 +15,7 @@ namespace Quorate.Server.Peers;
 /// Handles the HTTP requests of other members for the member list, the promotion of a learner, the state of a downgrade, and the
 /// hash of the keys (spec 04 §4.3, §4.4, §4.7, §4.8).
 /// </summary>
-internal sealed class ClusterRequestHandler(IMember member, IPeerHandler handler, PeerTransport transport,
+internal sealed class ClusterRequestHandler(Member member, IPeerHandler handler, PeerTransport transport,
     SenderClusterCheck senders)
 {
     public async Task GetMembersAsync(HttpContext context)

@@ -1,5 +1,5 @@
 using System.Buffers;
-using Quorate.Transport;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Server.Peers;
 

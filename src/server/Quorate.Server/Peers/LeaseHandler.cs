@@ -6,14 +6,15 @@ using Quorate.Fairness;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Protocol.Wire;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
-using Quorate.Server.Replication;
 using static Quorate.Server.Peers.PeerHttpHelpers;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Peers;
 
 /// <summary>Handles the lease renewals and TTL queries that followers forward to the leader over HTTP (spec 04 §4.6).</summary>
-internal sealed class LeaseHandler(IMember member)
+internal sealed class LeaseHandler(Member member)
 {
     private const string Malformed = "error unmarshalling request";
     private const string Protobuf = "application/protobuf";

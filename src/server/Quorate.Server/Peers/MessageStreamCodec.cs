@@ -1,6 +1,6 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Server.Peers;
 

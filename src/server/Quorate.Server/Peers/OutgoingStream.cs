@@ -1,8 +1,9 @@
 using System.IO.Pipelines;
 using System.Runtime.ExceptionServices;
+using Quorate.Diagnostics.Metrics;
 using Quorate.Fairness;
 using Quorate.Http.Listening;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Server.Peers;
 
@@ -49,7 +50,7 @@ internal sealed class OutgoingStream : IDisposable
     /// </summary>
     private readonly Queue<ReadOnlyMemory<byte>> _pieces = new();
     private readonly AppendStreamCodec _codec = new();
-    private readonly Operations.Metrics.Counter _sentBytes;
+    private readonly Counter _sentBytes;
     private readonly Action _sendHere;
     private readonly bool _isAppendStream;
     private PipeWriter? _writer;
@@ -71,7 +72,7 @@ internal sealed class OutgoingStream : IDisposable
     private bool _needsThread = true;
     private volatile bool _isClosed;
 
-    public OutgoingStream(bool isAppendStream, Operations.Metrics.Counter sentBytes)
+    public OutgoingStream(bool isAppendStream, Counter sentBytes)
     {
         _isAppendStream = isAppendStream;
         _sentBytes = sentBytes;

@@ -3,9 +3,11 @@ using System.Net;
 using System.Net.Sockets;
 using System.Threading.Channels;
 using Quorate.Fairness;
-using Quorate.Raft;
+using Quorate.Protocol;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Peers;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Peers;
 
@@ -53,7 +55,7 @@ internal sealed class Peer : IAsyncDisposable
         Id = id;
         IsRemote = isRemote;
         Gone = _stopped.Token;
-        PreCopy = transport.Handler is IMember member ? new PreCopy(transport, this, member.Backend) : null;
+        PreCopy = transport.Handler is Member member ? new PreCopy(transport, this, member.Backend) : null;
         _counters = new PeerCounters(transport.Metrics, transport.Identity.Id, id);
         for (int worker = 0; worker < PipelineWorkers; worker++)
         {
@@ -409,7 +411,7 @@ internal sealed class Peer : IAsyncDisposable
             }
 
             pause = _transport.Time.GetElapsedTime(start) >= s_redialInterval ? TimeSpan.Zero
-                : new TimeSpan(Math.Clamp(2 * pause.Ticks, s_shortestRedial.Ticks, s_redialInterval.Ticks));
+                : DoublingPause.After(pause, s_redialInterval, first: s_shortestRedial);
             await Task.Delay(pause, _transport.Time, _stopped.Token).ConfigureAwait(false);
             await _backoff.WaitAsync(s_redialInterval, _stopped.Token).ConfigureAwait(false);
         }

@@ -1,5 +1,5 @@
-using Quorate.Server.Operations;
-using Quorate.Server.Operations.Metrics;
+using Quorate.Diagnostics.Metrics;
+using Quorate.Replication;
 
 namespace Quorate.Server.Peers;
 

@@ -1,18 +1,16 @@
-using System.ComponentModel;
 using System.Globalization;
 using System.Text;
 using Microsoft.AspNetCore.Http;
-using Quorate.Replication;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
-using Quorate.Server.Replication;
+using Quorate.Replication.Running;
 using static Quorate.Server.Peers.PeerHttpHelpers;
 
 namespace Quorate.Server.Peers;
 
 /// <summary>Passes each request to a member's peer URLs to its handler (spec 04 §4).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class PeerEndpoints
+internal sealed class PeerEndpoints
 {
     // The next five paths are Quorate's extensions to etcd's peer protocol.
 
@@ -39,14 +37,14 @@ public sealed class PeerEndpoints
     /// <summary>How long the sender of a POST request's body may send nothing before the read fails.</summary>
     internal static readonly TimeSpan ReadTimeout = TimeSpan.FromSeconds(5);
 
-    private readonly IMember _member;
+    private readonly Member _member;
     private readonly PeerTransport _transport;
     private readonly RaftHandler _raft;
     private readonly SnapshotHandler _snapshots;
     private readonly ClusterRequestHandler _cluster;
     private readonly LeaseHandler _leases;
 
-    public PeerEndpoints(IMember member, IPeerHandler handler, PeerTransport transport)
+    public PeerEndpoints(Member member, IPeerHandler handler, PeerTransport transport)
     {
         var senders = new SenderClusterCheck(handler, transport);
         _member = member;
@@ -88,7 +86,7 @@ public sealed class PeerEndpoints
     }
 
     /// <summary>Returns the JSON of /version, which the client URLs serve too.</summary>
-    public static byte[] VersionJson(IMember member)
+    public static byte[] VersionJson(Member member)
     {
         string cluster = member.Cluster.Version is { } version ? $"{version.Major}.{version.Minor}.0" : "not_decided";
         string json = MemberJson.Object(writer =>

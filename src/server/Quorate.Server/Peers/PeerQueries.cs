@@ -6,9 +6,8 @@ using System.Text.Json;
 using Quorate.Mvcc;
 using Quorate.Protocol;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Server.Peers;
 

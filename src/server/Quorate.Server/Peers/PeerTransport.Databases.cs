@@ -3,8 +3,8 @@ using System.Net;
 using System.Security.Cryptography;
 using Microsoft.AspNetCore.Http;
 using Quorate.Mvcc.Reading;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Running;
 using Quorate.Storage;
 using Quorate.Storage.Files;
 
@@ -14,7 +14,7 @@ namespace Quorate.Server.Peers;
 /// Sends databases to members whose own is damaged. Like a snapshot, a copy only goes to the URLs that the cluster has stored for
 /// the member, so that a request alone gives nobody the data.
 /// </summary>
-public sealed partial class PeerTransport
+internal sealed partial class PeerTransport
 {
     /// <summary>How long a peer may take to answer a request for its database, or to accept the delivery of one.</summary>
     private static readonly TimeSpan s_answerTime = TimeSpan.FromSeconds(3);
@@ -70,7 +70,7 @@ public sealed partial class PeerTransport
     /// Sends a copy of this member's database to a member that has requested it, at the peer URLs that the cluster has stored for
     /// it.
     /// </summary>
-    internal async Task SendCopyAsync(ClusterMember target, string token, IMember member, bool takesPages)
+    internal async Task SendCopyAsync(ClusterMember target, string token, Member member, bool takesPages)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(_stopped.Token);
         CancellationTokenSource? before = null;

@@ -1,13 +1,13 @@
 using System.Buffers;
 using Quorate.Mvcc.Reading;
-using Quorate.Raft;
-using Quorate.Server.Replication;
+using Quorate.Raft.Messages;
+using Quorate.Replication.Running;
 using Quorate.Storage.Bolt;
 
 namespace Quorate.Server.Peers;
 
 /// <summary>Sends snapshots to members that lag too far behind (spec 04 §6.1).</summary>
-public sealed partial class PeerTransport
+internal sealed partial class PeerTransport
 {
     /// <summary>
     /// The assumed minimum speed, in bytes per second, at which a receiver syncs a database before it responds.
@@ -20,7 +20,7 @@ public sealed partial class PeerTransport
     /// <summary>Receives the database that a leader copies ahead of a snapshot; null before <see cref="Start"/>.</summary>
     internal SnapshotPreCopyReceiver? Staged { get; private set; }
 
-    long IPeerTransport.CopiedBytes(ulong member) => Find(member)?.PreCopy?.CopiedBytes ?? 0;
+    public long CopiedBytes(ulong member) => Find(member)?.PreCopy?.CopiedBytes ?? 0;
 
     public bool PrepareSnapshot(ulong member) => Find(member)?.PreCopy?.Prepare() ?? true;
 
@@ -54,7 +54,7 @@ public sealed partial class PeerTransport
     internal ReadTransactionHold Hold(BoltReadTransaction database)
     {
         const string Holder = "snapshot for a member";
-        return (Handler as IMember)?.Keyspace.OldStates.Hold(database, Holder, isForPeer: true)
+        return (Handler as Member)?.Keyspace.OldStates.Hold(database, Holder, isForPeer: true)
             ?? new ReadTransactionHold(database) { Holder = Holder };
     }
 }

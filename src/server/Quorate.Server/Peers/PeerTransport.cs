@@ -1,15 +1,14 @@
 using System.Collections.Concurrent;
-using System.ComponentModel;
 using System.Net;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Mvcc;
-using Quorate.Raft;
+using Quorate.Protocol.Transport.Tls;
+using Quorate.Raft.Messages;
+using Quorate.Replication;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Operations;
-using Quorate.Server.Replication;
-using Quorate.Transport.Tls;
+using Quorate.Replication.Peers;
+using Quorate.Replication.Running;
 
 namespace Quorate.Server.Peers;
 
@@ -17,8 +16,7 @@ namespace Quorate.Server.Peers;
 /// Connects to other members in etcd's protocol: HTTP/1.1 with long-lived streams, single POST requests, and snapshots (spec 04
 /// §2 to §6).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial class PeerTransport : IPeerTransport
+internal sealed partial class PeerTransport : IPeerTransport
 {
     private static readonly TimeSpan s_refusalInterval = TimeSpan.FromSeconds(30);
 
@@ -84,7 +82,7 @@ public sealed partial class PeerTransport : IPeerTransport
     public void Start(IPeerHandler handler)
     {
         _handler = handler;
-        if (handler is IMember member)
+        if (handler is Member member)
         {
             Metrics = member.Options.Metrics;
             Supervisor = member.Options.Supervisor;
@@ -134,22 +132,22 @@ public sealed partial class PeerTransport : IPeerTransport
     public Task<RemoteCluster?> GetClusterAsync(IReadOnlyList<string> peerUrls, TimeSpan timeout,
         CancellationToken cancellation) => _queries.GetClusterAsync(peerUrls, _identity?.Id, timeout, cancellation);
 
-    TimeSpan? IPeerTransport.SinceLastContact(ulong id) => Find(id)?.SinceLastContact;
+    public TimeSpan? SinceLastContact(ulong id) => Find(id)?.SinceLastContact;
 
-    bool IPeerTransport.HonoursProposalTerms(ulong id) => Find(id) is { HonoursProposalTerms: true };
+    public bool HonoursProposalTerms(ulong id) => Find(id) is { HonoursProposalTerms: true };
 
-    IReadOnlyList<string>? IPeerTransport.UrlsOf(ulong id) => Find(id)?.Urls;
+    public IReadOnlyList<string>? UrlsOf(ulong id) => Find(id)?.Urls;
 
-    string? IPeerTransport.LastFailureOf(IReadOnlyList<string> peerUrls) =>
+    public string? LastFailureOf(IReadOnlyList<string> peerUrls) =>
         _queries.LastFailureOf(peerUrls) is { } failure ? Describe(failure) : null;
 
-    bool IPeerTransport.WasTlsRefused(IReadOnlyList<string> peerUrls) =>
+    public bool WasTlsRefused(IReadOnlyList<string> peerUrls) =>
         _queries.LastFailureOf(peerUrls) is { } failure && TlsAlert.IsRefusal(failure);
 
-    Task<string?> IPeerTransport.ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
+    public Task<string?> ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
         _queries.ProbeAsync(peerUrls, cancellation);
 
-    Task IPeerTransport.AnnounceRemovalAsync(ClusterMember member, bool isWithdrawn) =>
+    public Task AnnounceRemovalAsync(ClusterMember member, bool isWithdrawn) =>
         _queries.AnnounceRemovalAsync(member, Identity.ClusterId, _handler?.Lineage, isWithdrawn);
 
     public Task<PeerVersion?> GetVersionAsync(ClusterMember member, CancellationToken cancellation) =>
@@ -167,7 +165,10 @@ public sealed partial class PeerTransport : IPeerTransport
     public Task<KeyHash?> GetHashAsync(ClusterMember member, long revision, CancellationToken cancellation) =>
         _queries.GetHashAsync(member, Identity.ClusterId, _handler?.Lineage, revision, cancellation);
 
-    async Task<long?> IPeerTransport.GetRevisionAsync(ClusterMember member, ulong clusterId, CancellationToken cancellation) =>
+    public async Task<bool> CanReadAsync(ClusterMember member, CancellationToken cancellation) =>
+        await GetDowngradeEnabledAsync(member, cancellation).ConfigureAwait(false) is not null;
+
+    public async Task<long?> GetRevisionAsync(ClusterMember member, ulong clusterId, CancellationToken cancellation) =>
         (await _queries.GetHashAsync(member, clusterId, lineage: null, 0, cancellation).ConfigureAwait(false))?.Revision;
 
     public async Task StopAsync()

@@ -1,7 +1,9 @@
 using System.Net;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Reading;
-using Quorate.Raft;
+using Quorate.Protocol;
+using Quorate.Raft.Messages;
+using Quorate.Replication.Peers;
 using Quorate.Storage;
 using Quorate.Storage.Bolt;
 
@@ -113,7 +115,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         }
     }
 
-    /// <inheritdoc cref="Replication.IPeerTransport.PrepareSnapshot"/>
+    /// <inheritdoc cref="IPeerTransport.PrepareSnapshot"/>
     public bool Prepare()
     {
         Volatile.Write(ref _needed, _time.GetTimestamp());
@@ -218,7 +220,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
                 transport.Log.Warn("the copy of the database was interrupted", ("remote-peer-id", peer.Id.ToString("x")),
                     ("resumes-at-bytes", _session?.Done ?? 0), ("error", PeerTransport.Describe(error)));
                 await Task.Delay(_pause, _time, peer.Gone).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                _pause = 2 * _pause < s_longestPause ? 2 * _pause : s_longestPause;
+                _pause = DoublingPause.After(_pause, s_longestPause);
             }
         }
         finally
@@ -250,7 +252,7 @@ internal sealed class PreCopy(PeerTransport transport, Peer peer, Backend backen
         }).ConfigureAwait(false);
         if (status is >= HttpStatusCode.Ambiguous and < HttpStatusCode.InternalServerError and not HttpStatusCode.Conflict)
         {
-            // A status of 3xx or 4xx means that the receiver cannot take pages: Go etcd and Quorate 0.1.0 do not have the path,
+            // A status of 3xx or 4xx means that the receiver cannot take pages: Go etcd does not have the path,
             // and a proxy between members may refuse it. The exception is 409, with which a receiver that has the path says that
             // it lacks this copy's file.
             EndSession();

@@ -2,8 +2,8 @@ using System.Globalization;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Quorate.Http.Listening;
-using Quorate.Raft;
-using Quorate.Server.Replication;
+using Quorate.Raft.Messages;
+using Quorate.Replication.Peers;
 using static Quorate.Server.Peers.PeerHttpHelpers;
 
 namespace Quorate.Server.Peers;

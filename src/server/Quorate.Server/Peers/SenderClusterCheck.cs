@@ -1,7 +1,6 @@
 using Microsoft.AspNetCore.Http;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Peers;
 using static Quorate.Server.Peers.PeerHttpHelpers;
 
 namespace Quorate.Server.Peers;

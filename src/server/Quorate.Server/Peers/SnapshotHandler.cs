@@ -3,10 +3,11 @@ using System.Diagnostics;
 using System.Security.Cryptography;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
-using Quorate.Raft;
-using Quorate.Server.Membership;
-using Quorate.Server.Operations;
-using Quorate.Server.Replication;
+using Quorate.Raft.Messages;
+using Quorate.Replication;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
+using Quorate.Replication.Running;
 using Quorate.Storage.Wal;
 using static Quorate.Server.Peers.PeerHttpHelpers;
 
@@ -16,7 +17,7 @@ namespace Quorate.Server.Peers;
 /// Handles the HTTP requests with which a leader sends this member a snapshot, and those with which a member that has lost its
 /// database asks for a copy (spec 04 §6).
 /// </summary>
-internal sealed class SnapshotHandler(IMember member, IPeerHandler handler, PeerTransport transport, SenderClusterCheck senders)
+internal sealed class SnapshotHandler(Member member, IPeerHandler handler, PeerTransport transport, SenderClusterCheck senders)
 {
     private const string UnknownCopy = "this member does not have the earlier pages of the database";
 

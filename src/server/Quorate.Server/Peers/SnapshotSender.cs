@@ -1,8 +1,8 @@
 using System.Net;
 using Quorate.Diagnostics.Text;
 using Quorate.Mvcc.Reading;
-using Quorate.Raft;
-using Quorate.Server.Operations;
+using Quorate.Raft.Messages;
+using Quorate.Replication;
 using Quorate.Storage.Bolt;
 
 namespace Quorate.Server.Peers;

@@ -1,4 +1,4 @@
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Server.Peers;
 

@@ -1,5 +1,5 @@
 using System.Net.Sockets;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Server.Peers;
 

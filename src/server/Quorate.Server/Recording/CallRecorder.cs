@@ -1,7 +1,8 @@
 using Quorate.Auth;
+using Quorate.Auth.Errors;
 using Quorate.Fairness;
 using Quorate.Protocol;
-using Quorate.Server.Replication;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Recording;
 
@@ -14,10 +15,10 @@ internal sealed class CallRecorder
     /// <summary>The record of a call that has neither written nor deleted keys lists at most this many of them.</summary>
     private const int UnchangedKeys = 16;
 
-    private readonly IMember _member;
+    private readonly Member _member;
     private readonly AuditLog? _audit;
 
-    public CallRecorder(IMember member, AuditLog? audit)
+    public CallRecorder(Member member, AuditLog? audit)
     {
         (_member, _audit) = (member, audit);
         Load = new LoadMeter(member.Options.Time);

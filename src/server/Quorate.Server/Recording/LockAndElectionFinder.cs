@@ -7,7 +7,7 @@ using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 using Quorate.Protocol.Observing;
-using Quorate.Server.Replication;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Recording;
 
@@ -19,7 +19,7 @@ namespace Quorate.Server.Recording;
 /// Whether the caller may read a range. A lock is listed only if all its keys are readable, because a partial queue could show
 /// the wrong holder.
 /// </param>
-internal sealed class LockAndElectionFinder(IMember member, Func<ByteString, ByteString, bool> mayRead, Job job,
+internal sealed class LockAndElectionFinder(Member member, Func<ByteString, ByteString, bool> mayRead, Job job,
     CancellationToken cancellation)
 {
     public const int MaxResponseBytes = 1_000_000;
@@ -48,7 +48,7 @@ internal sealed class LockAndElectionFinder(IMember member, Func<ByteString, Byt
         foreach (byte[] prefix in queues.Keys.Order(ByteOrder.Instance))
         {
             await job.TurnAsync();
-            if (!mayRead(ByteString.CopyFrom(prefix), ByteString.CopyFrom(KeyRange.EndOfPrefix(prefix))))
+            if (!mayRead(ByteString.CopyFrom(prefix), ByteString.CopyFrom(KeyRanges.EndOfPrefix(prefix))))
             {
                 continue;
             }

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace Quorate.Storage.Bolt;
 
 /// <summary>A bucket in the snapshot of one read transaction: a sorted map from byte strings to byte strings.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class BoltBucket
+internal sealed class BoltBucket
 {
     /// <summary>
     /// The size in bytes of a bucket's header: the id of its root page and a sequence number (spec 05 §4.4). The content of a

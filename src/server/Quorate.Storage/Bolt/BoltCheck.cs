@@ -1,5 +1,4 @@
 using System.Collections;
-using System.ComponentModel;
 
 namespace Quorate.Storage.Bolt;
 
@@ -7,8 +6,7 @@ namespace Quorate.Storage.Bolt;
 /// Checks one state of the database: every page is well formed and used only once, and keys are in ascending order
 /// (spec 05 §4.11).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class BoltCheck
+internal static class BoltCheck
 {
     private const int MaxFaults = 100;
 

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace Quorate.Storage.Bolt;
 
 /// <summary>
 /// A position in a bucket. <see cref="Key"/> and <see cref="Value"/> are valid only after a method that moves the cursor has
 /// returned true.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class BoltCursor
+internal sealed class BoltCursor
 {
     /// <summary>The maximum depth of a tree. A sound tree is never this deep, but a damaged one may contain a cycle.</summary>
     internal const int MaxDepth = 64;

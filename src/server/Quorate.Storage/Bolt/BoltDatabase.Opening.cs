@@ -3,7 +3,7 @@ using Quorate.Storage.Files;
 namespace Quorate.Storage.Bolt;
 
 /// <summary>Opening a database, and checking that its file is still intact.</summary>
-public sealed unsafe partial class BoltDatabase
+internal sealed unsafe partial class BoltDatabase
 {
     /// <summary>Opens a database. Unless it is opened read-only, a missing file is created as an empty database.</summary>
     public static BoltDatabase Open(IFileSystem files, string path, BoltOptions? options = null)

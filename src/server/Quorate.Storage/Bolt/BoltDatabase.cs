@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Quorate.Storage.Files;
 using static Quorate.Raft.Verification.Invariant;
 
@@ -14,8 +13,7 @@ namespace Quorate.Storage.Bolt;
 /// page, so a new reader always gets a mapping that covers its state. Only the writing thread uses the free pages. The sizes
 /// are published as volatile values for statistics.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed unsafe partial class BoltDatabase : IDisposable
+internal sealed unsafe partial class BoltDatabase : IDisposable
 {
     /// <summary>
     /// After a write of at least this many bytes, the system is asked to start flushing it at once, while the commit is still
@@ -26,7 +24,6 @@ public sealed unsafe partial class BoltDatabase : IDisposable
     private readonly IFileSystem _files;
     private readonly IFile _file;
     private readonly BoltOptions _options;
-    private readonly long _sizeAtOpening;
     private readonly Lock _readersLock = new();
     private readonly SortedDictionary<ulong, (int Count, ulong HighWater)> _readers = [];
     private readonly FreePages _free = new();
@@ -65,7 +62,6 @@ public sealed unsafe partial class BoltDatabase : IDisposable
                 $"{Path}: the file has {_fileLength} bytes, its {_meta.HighWater} pages need {needed}: it was truncated");
         }
 
-        _sizeAtOpening = needed;
         _checksums.AreComplete = _meta.IsSealed;
         _checksums.Grow(_fileLength / PageSize);
         _mapping = Map(needed, options.ReadOnly ? needed : Math.Max(options.InitialMapSize, _fileLength));

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace Quorate.Storage.Bolt;
 
 /// <summary>
 /// Looks up a series of keys in a bucket. It is fast if neighbouring keys are requested one after the other, because it starts
 /// from the last leaf and its branch. It is not thread-safe.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class BoltFinder(BoltBucket bucket)
+internal sealed class BoltFinder(BoltBucket bucket)
 {
     private Page _leaf;
     private Page _parent;

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace Quorate.Storage.Bolt;
 
 /// <summary>Options for opening a database.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial record BoltOptions
+internal sealed record BoltOptions
 {
     /// <summary>Opens the database for reading only. The file is not locked, and nothing is written to it.</summary>
     public bool ReadOnly { get; init; }

@@ -8,7 +8,7 @@ namespace Quorate.Storage.Bolt;
 /// reused before this transaction ends. Each page is compared with its checksum just before it is returned. So damage does not
 /// spread to the copy, and the first bytes are available before the last page is read.
 /// </summary>
-public sealed unsafe partial class BoltReadTransaction
+internal sealed unsafe partial class BoltReadTransaction
 {
     private const int CopyChunk = 64 * 1024;
 

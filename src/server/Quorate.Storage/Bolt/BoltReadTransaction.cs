@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Quorate.Storage.Bolt;
 
 /// <summary>
@@ -7,8 +5,7 @@ namespace Quorate.Storage.Bolt;
 /// memory-mapped file and are valid until the transaction is disposed. It is thread-safe, except that only one thread at a time
 /// may read a copy with <c>ReadCopy</c> or <c>CopyTo</c>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed unsafe partial class BoltReadTransaction : IDisposable
+internal sealed unsafe partial class BoltReadTransaction : IDisposable
 {
     private readonly BoltDatabase _database;
     private readonly byte* _mapping;
@@ -65,8 +62,6 @@ public sealed unsafe partial class BoltReadTransaction : IDisposable
     internal BoltDatabase Database => _database;
 
     internal ulong HighWater => _meta.HighWater;
-
-    internal ulong RootId => _meta.Root;
 
     internal Page Root => PageAt(_meta.Root);
 

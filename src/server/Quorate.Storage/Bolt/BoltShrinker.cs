@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Quorate.Storage.Bolt;
 
 /// <summary>
@@ -7,8 +5,7 @@ namespace Quorate.Storage.Bolt;
 /// pages from the end of the file into free pages before them, until the end is free and the file can be truncated. This needs no
 /// second file, and a crash leaves the state of the last commit. Only the thread that commits may use it.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class BoltShrinker(BoltDatabase database)
+internal sealed class BoltShrinker(BoltDatabase database)
 {
     /// <summary>Shrinking is worthwhile only if more than one in this many pages of the file is free.</summary>
     internal const int FreeShare = 8;

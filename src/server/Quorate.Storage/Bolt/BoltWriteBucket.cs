@@ -1,11 +1,9 @@
 using System.Buffers.Binary;
-using System.ComponentModel;
 
 namespace Quorate.Storage.Bolt;
 
 /// <summary>A bucket within a write transaction.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class BoltWriteBucket
+internal sealed class BoltWriteBucket
 {
     public const int MaxKeySize = 32768;
 

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Diagnostics;
 namespace Quorate.Storage.Bolt;
 
@@ -6,8 +5,7 @@ namespace Quorate.Storage.Bolt;
 /// The write transaction. Its changes become visible and durable with <see cref="Commit"/>; disposing it without a commit
 /// discards them. It keeps references to the given keys and values, so they must not change until it ends.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial class BoltWriteTransaction : IDisposable
+internal sealed class BoltWriteTransaction : IDisposable
 {
     private readonly BoltDatabase _database;
     private readonly BoltMeta _meta;

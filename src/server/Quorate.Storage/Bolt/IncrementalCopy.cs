@@ -2,7 +2,6 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Collections;
 using System.Collections.Concurrent;
-using System.ComponentModel;
 using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Bolt;
@@ -17,8 +16,7 @@ namespace Quorate.Storage.Bolt;
 /// A part is a series of records: an offset in the file (8 bytes), a length (4 bytes), both big-endian, and that many bytes. One
 /// thread at a time may use a copy. The writer of the database only adds to the concurrent queue <c>_commits</c>.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class IncrementalCopy : IDisposable
+internal sealed class IncrementalCopy : IDisposable
 {
     private const int RecordHeader = 12;
     private const int StoredAtOnce = 256 * 1024;

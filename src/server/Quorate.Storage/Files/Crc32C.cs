@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.ComponentModel;
 using System.Numerics;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
@@ -15,8 +14,7 @@ namespace Quorate.Storage.Files;
 /// A native executable learns only when it runs whether the processor has the CRC instruction. <see cref="BitOperations"/> would
 /// ask at every word, which takes longer than the instruction. So the loops here ask once, and are compiled for both answers.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class Crc32C
+internal static class Crc32C
 {
     private interface IStep
     {

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace Quorate.Storage.Files;
 
 /// <summary>Creation of directories that survive a crash of the machine.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class DurableDirectories
+internal static class DurableDirectories
 {
     /// <summary>
     /// Creates a directory and its parents, and makes their names durable by syncing each parent. Without that, a crash could

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace Quorate.Storage.Files;
 
 /// <summary>
 /// An open file that is read and written at given offsets. Any number of threads may read at any time, but only one thread may
 /// write at a time.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IFile : IDisposable
+internal interface IFile : IDisposable
 {
     string Path { get; }
 

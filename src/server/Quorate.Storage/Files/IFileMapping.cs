@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace Quorate.Storage.Files;
 
 /// <summary>A read-only memory mapping of a file. The caller must not access bytes after the end of the file.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public unsafe interface IFileMapping : IDisposable
+internal unsafe interface IFileMapping : IDisposable
 {
     byte* Pointer { get; }
 

@@ -1,5 +1,3 @@
-using System.ComponentModel;
-
 namespace Quorate.Storage.Files;
 
 /// <summary>
@@ -7,8 +5,7 @@ namespace Quorate.Storage.Files;
 /// writes. Paths are plain strings joined with '/'. Every method may throw <see cref="IOException"/> with a message that names
 /// the path. If permission is denied, its inner exception is an <see cref="UnauthorizedAccessException"/>.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public interface IFileSystem
+internal interface IFileSystem
 {
     /// <summary>Whether a file can be shortened, replaced and deleted while it is mapped. Windows can only rename it.</summary>
     bool CanChangeMappedFiles => true;

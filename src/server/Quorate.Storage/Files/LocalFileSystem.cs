@@ -1,12 +1,11 @@
-using System.ComponentModel;
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Win32.SafeHandles;
+using Quorate.Diagnostics.Files;
 
 namespace Quorate.Storage.Files;
 
 /// <summary>The file system of the operating system. Linux has calls of its own; other systems use portable ones.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class LocalFileSystem : IFileSystem
+internal sealed class LocalFileSystem : IFileSystem
 {
     /// <summary>
     /// The shared instance. With QUORATE_PORTABLE_FILES=1, it uses the portable code of macOS on Linux too. That has no effect in

@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
 namespace Quorate.Storage.Files;
 
 /// <summary>
 /// The two kinds of file locks that etcd uses. They do not conflict with each other (spec 05 §1.2), except where both are taken
 /// with flock, as on macOS.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum LockKind
+internal enum LockKind
 {
     /// <summary>A lock by flock. etcd uses it for the database file.</summary>
     Whole,

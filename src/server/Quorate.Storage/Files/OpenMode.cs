@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace Quorate.Storage.Files;
 
 /// <summary>How <see cref="IFileSystem.Open"/> opens a file, and whether the file must exist.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public enum OpenMode
+internal enum OpenMode
 {
     /// <summary>Opens an existing file for reading only.</summary>
     Read,

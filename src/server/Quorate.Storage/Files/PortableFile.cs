@@ -1,4 +1,5 @@
 using Microsoft.Win32.SafeHandles;
+using Quorate.Diagnostics.Files;
 
 namespace Quorate.Storage.Files;
 

@@ -1,10 +1,7 @@
-using System.ComponentModel;
-
 namespace Quorate.Storage.Schema;
 
 /// <summary>The names of the buckets in etcd's database (spec 05 §5).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class Buckets
+internal static class Buckets
 {
     public static readonly byte[] Key = [.. "key"u8];
     public static readonly byte[] Meta = [.. "meta"u8];

@@ -1,11 +1,9 @@
 using System.Buffers.Binary;
-using System.ComponentModel;
 
 namespace Quorate.Storage.Schema;
 
 /// <summary>The keys in the bucket "meta" (spec 05 §5).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class MetaKeys
+internal static class MetaKeys
 {
     public static readonly byte[] ConsistentIndex = [.. "consistent_index"u8];
     public static readonly byte[] Term = [.. "term"u8];

@@ -1,5 +1,4 @@
 using System.Buffers.Binary;
-using System.ComponentModel;
 
 namespace Quorate.Storage.Schema;
 
@@ -7,8 +6,7 @@ namespace Quorate.Storage.Schema;
 /// The keys in the bucket "key": main revision, '_', sub-revision, and a final 't' if the revision is a deletion (spec 05 §5).
 /// The byte order of the keys is the order of the revisions.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class RevisionKey
+internal static class RevisionKey
 {
     public const int Length = 17;
     public const int TombstoneLength = 18;

@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Wal;
@@ -7,8 +6,7 @@ namespace Quorate.Storage.Wal;
 /// The temporary file of a database that a leader is sending (spec 05 §7.1). It gets its final name only when it is complete and
 /// durable. Disposing it before that deletes it.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class IncomingDatabase : IDisposable
+internal sealed class IncomingDatabase : IDisposable
 {
     private readonly IFileSystem _files;
     private readonly SnapshotFiles _snapshots;

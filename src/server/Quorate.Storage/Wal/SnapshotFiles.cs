@@ -1,8 +1,7 @@
-using System.ComponentModel;
 using System.Diagnostics;
 using System.Globalization;
 using Quorate.Protocol.Wire;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Wal;
@@ -11,8 +10,7 @@ namespace Quorate.Storage.Wal;
 /// A member's snapshot files, which are next to its database (spec 05 §1, §3). "TERM-INDEX.snap" has the metadata of a raft
 /// snapshot. "INDEX.snap.db" is a database that was received from a leader.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class SnapshotFiles(IFileSystem files, string directory)
+internal sealed class SnapshotFiles(IFileSystem files, string directory)
 {
     /// <summary>
     /// The prefix of the file name of a partly received database that is kept across restarts, so that its transfer can continue.

@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using Quorate.Protocol.Wire;
+using Quorate.Raft.Messages;
 using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Wal;
@@ -52,15 +53,15 @@ internal sealed class WalBuffer
         Frame(type, data, hasData: true);
     }
 
-    public void AddEntry(in Raft.Entry entry)
+    public void AddEntry(in Entry entry)
     {
         // Encode the entry directly at its final position, which assumes a checksum of five bytes. A shorter checksum makes Frame
         // move the entry by a few bytes.
-        int size = Raft.RaftWire.SizeOf(entry);
+        int size = RaftWire.SizeOf(entry);
         int lengthSize = Varint.SizeOf((uint)size);
         Reserve((2 * MaxHeader) + size);
         Span<byte> data = _bytes.AsSpan(_length + MaxHeader - MaxNumber + lengthSize, size);
-        Raft.RaftWire.Write(data, entry);
+        RaftWire.Write(data, entry);
         Checksum = Crc32C.Update(Checksum, data);
         Frame(WalRecordType.Entry, data, hasData: true);
     }

@@ -1,5 +1,4 @@
-using System.ComponentModel;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Storage.Wal;
 
@@ -11,5 +10,4 @@ namespace Quorate.Storage.Wal;
 /// Whether an incomplete last record was removed. Unless disk space was low, a copy of the damaged segment remains, with the
 /// suffix ".broken".
 /// </param>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record WalContents(byte[] Metadata, HardState HardState, List<Entry> Entries, bool WasRepaired);
+internal sealed record WalContents(byte[] Metadata, HardState HardState, List<Entry> Entries, bool WasRepaired);

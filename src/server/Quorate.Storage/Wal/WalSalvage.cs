@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using Quorate.Protocol.Wire;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Wal;

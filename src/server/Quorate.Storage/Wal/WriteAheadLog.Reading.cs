@@ -1,10 +1,10 @@
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Wal;
 
 /// <summary>Opening and reading a write-ahead log (spec 05 §2.7, §2.8).</summary>
-public sealed partial class WriteAheadLog
+internal sealed partial class WriteAheadLog
 {
     /// <summary>
     /// Opens a log for reading the entries after a snapshot and for appending. Removes an incomplete last record, and keeps a

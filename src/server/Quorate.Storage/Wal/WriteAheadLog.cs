@@ -1,5 +1,4 @@
-using System.ComponentModel;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Storage.Files;
 
 namespace Quorate.Storage.Wal;
@@ -15,8 +14,7 @@ namespace Quorate.Storage.Wal;
 /// that record was durable once, and the log is reported as damaged. Cutting the log off there would silently drop entries and
 /// votes that the member has acknowledged.
 /// </remarks>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial class WriteAheadLog : IDisposable
+internal sealed partial class WriteAheadLog : IDisposable
 {
     /// <summary>The default size of a segment in bytes.</summary>
     public const long SegmentSize = 64_000_000;

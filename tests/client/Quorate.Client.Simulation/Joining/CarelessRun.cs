@@ -5,7 +5,7 @@ using Quorate.Replication.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Cluster;
 using Quorate.Storage.Bolt;
-using Member = Quorate.Server.Replication.Member;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Client.Simulation.Joining;
 
@@ -158,7 +158,7 @@ internal sealed class CarelessRun : IRun
     /// <summary>Has a member repair its database, within the process that may have been started for a recovery.</summary>
     private async Task DamageAsync(Machine host)
     {
-        (Lineage? lineage, IMember damaged) = (LineageOf(host), host.Member!);
+        (Lineage? lineage, Member damaged) = (LineageOf(host), host.Member!);
         host.FindDatabaseLost();
         await AwaitAsync(() => host.Refusal is not null || (IsWhole && host.Member != damaged), "a repair does not finish");
         Require(LineageOf(host) == lineage && host.Refusal is null, "a repair repeats a recovery");

@@ -4,8 +4,8 @@ using Quorate.Client.Simulation.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Joining;
-using Quorate.Server.Replication;
 using Quorate.Simulation.Cluster;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Client.Simulation.Joining;
 
@@ -44,7 +44,7 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
     public Task<MemberListing> ListAsync(JoinEndpoint endpoint, bool isLinearizable, TimeSpan timeout,
         CancellationToken cancellation) => CallAsync(endpoint, "list", timeout, async machine =>
     {
-        IMember member = machine.Member!;
+        Member member = machine.Member!;
         await (isLinearizable ? member.ReadBarrierAsync(CancellationToken.None) : default);
         return new MemberListing(endpoint, member.ClusterId, member.Id, member.Cluster.Sorted);
     });
@@ -89,7 +89,7 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
         _ => null,
     };
 
-    private Task<bool> ChangeAsync(JoinEndpoint endpoint, string request, Func<IMember, Task> change) =>
+    private Task<bool> ChangeAsync(JoinEndpoint endpoint, string request, Func<Member, Task> change) =>
         CallAsync(endpoint, request, s_changeTimeout, async machine =>
         {
             await change(machine.Member!);

@@ -1,6 +1,6 @@
 using Quorate.Client.Simulation.Core;
 using Quorate.Raft;
-using Quorate.Server.Membership;
+using Quorate.Replication.Membership;
 using Quorate.Simulation.Cluster;
 
 namespace Quorate.Client.Simulation.Joining;

@@ -6,8 +6,8 @@ using Quorate.Mvcc;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
-using Quorate.Server.Replication;
 using Quorate.Simulation.Cluster;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Client.Simulation.Network;
 
@@ -23,7 +23,7 @@ internal sealed class MemberCall(World world, Etcd etcd, Machine machine, bool w
     private static readonly TimeSpan s_watchCheck = TimeSpan.FromMilliseconds(500);
     private static readonly TimeSpan s_longestWithoutLeader = TimeSpan.FromSeconds(3);
 
-    private readonly IMember _member = machine.Member!;
+    private readonly Member _member = machine.Member!;
     private readonly int _incarnation = machine.Incarnation;
     private readonly CancellationTokenSource _ended = new();
     private Task _previous = Task.CompletedTask;

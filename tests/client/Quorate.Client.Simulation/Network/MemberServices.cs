@@ -2,8 +2,8 @@ using Google.Protobuf;
 using Quorate.Protocol;
 using Quorate.Protocol.Health;
 using Quorate.Protocol.Verdicts;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Membership;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Client.Simulation.Network;
 
@@ -11,7 +11,7 @@ namespace Quorate.Client.Simulation.Network;
 internal static class MemberServices
 {
     /// <summary>Returns null if this class does not handle the type of the request.</summary>
-    public static async Task<IMessage?> AnswerAsync(IMember member, IMessage request, ResponseHeader header,
+    public static async Task<IMessage?> AnswerAsync(Member member, IMessage request, ResponseHeader header,
         CancellationToken cancellation)
     {
         switch (request)
@@ -21,7 +21,7 @@ internal static class MemberServices
             case StatusRequest:
                 return StatusOf(member, header);
             case ContactListRequest:
-                return new ContactListResponse(((IMember)member).Report) { Header = header };
+                return new ContactListResponse(member.Report) { Header = header };
             case MemberListRequest list:
                 await (list.Linearizable ? member.ReadBarrierAsync(cancellation) : default);
                 return new MemberListResponse { Header = header, Members = { member.Cluster.Sorted.Select(ToMessage) } };
@@ -42,7 +42,7 @@ internal static class MemberServices
         }
     }
 
-    private static StatusResponse StatusOf(IMember member, ResponseHeader header)
+    private static StatusResponse StatusOf(Member member, ResponseHeader header)
     {
         header.RaftTerm = member.Term;
         return new StatusResponse

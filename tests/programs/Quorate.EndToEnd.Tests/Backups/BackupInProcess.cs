@@ -1,7 +1,7 @@
 using Quorate.Backup.Archive;
 using Quorate.Backup.Capture;
 using Quorate.Backup.Stores;
-using Quorate.Server.Logging;
+using Quorate.Diagnostics.Logging;
 
 namespace Quorate.EndToEnd.Tests.Backups;
 

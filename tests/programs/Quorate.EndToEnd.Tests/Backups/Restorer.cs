@@ -4,8 +4,8 @@ using Quorate.Backup.Archive.Records;
 using Quorate.Backup.Restore;
 using Quorate.Backup.Stores;
 using Quorate.Client;
+using Quorate.Diagnostics.Logging;
 using Quorate.Server.Hosting;
-using Quorate.Server.Logging;
 
 namespace Quorate.EndToEnd.Tests.Backups;
 

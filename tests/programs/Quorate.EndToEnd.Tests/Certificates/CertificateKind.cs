@@ -1,6 +1,6 @@
 using System.Net.Security;
 using System.Text;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.EndToEnd.Tests.Certificates;
 

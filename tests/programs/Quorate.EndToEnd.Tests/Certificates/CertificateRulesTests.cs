@@ -1,7 +1,7 @@
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.EndToEnd.Tests.Certificates;
 

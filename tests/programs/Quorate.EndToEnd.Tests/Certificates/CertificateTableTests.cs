@@ -5,7 +5,7 @@ using System.Security.Authentication;
 using System.Text;
 using Quorate.Client;
 using Quorate.EndToEnd.Tests.Processes;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.EndToEnd.Tests.Certificates;
 

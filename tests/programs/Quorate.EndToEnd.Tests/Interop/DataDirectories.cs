@@ -71,8 +71,8 @@ public sealed partial class DataDirectories
         {
             string directory = Path.Combine(member.DataDirectory, "member");
             using Backend backend = Backend.Open(LocalFileSystem.Instance, Path.Combine(directory, "snap", "db"),
-                checkpoint: Path.Combine(directory, "index"));
-            new Keyspace(backend, new Lessor(backend, TimeProvider.System, 1)).StoreCheckpoint(1);
+                storedIndex: Path.Combine(directory, "index"));
+            new Keyspace(backend, new Lessor(backend, TimeProvider.System, 1)).StoreIndex(1);
         }
     }
 

@@ -60,7 +60,7 @@ public sealed class RecordedClients : IAsyncDisposable
     /// Asserts that every recorded response is consistent with the given history of key changes, and returns the number of
     /// operations checked. The clients must have stopped.
     /// </summary>
-    public int AssertExplainedBy(IReadOnlyList<StoredChange> changes)
+    internal int AssertExplainedBy(IReadOnlyList<StoredChange> changes)
     {
         Operation[] operations = [.. _operations.OrderBy(operation => operation.Begun)];
         IReadOnlyList<string> faults = HistoryChecker.Check(operations, changes);

@@ -37,7 +37,7 @@ public sealed class RecordedWatch : IAsyncDisposable
     }
 
     /// <summary>The recorded events with their values. Await <see cref="UntilAsync"/> before reading this list.</summary>
-    public IReadOnlyList<StoredChange> Changes => _events;
+    internal IReadOnlyList<StoredChange> Changes => _events;
 
     /// <summary>Whether to resume also after the server has cancelled the watch, unless for a compaction.</summary>
     public bool ResumesCancelled { get; init; }

@@ -119,10 +119,6 @@ public sealed class DamagedFilesTests
             each.GetProperty("name").GetString() == cluster.Members[1].Name)
             .GetProperty("id").GetUInt64().ToString("x", CultureInfo.InvariantCulture);
 
-        // Quorate 0.1.0 fetches a peer's database from /quorate/database. That request must get a 404, which 0.1.0 treats as a
-        // rejection.
-        Assert.Equal((404, "404 page not found\n"), await AskAsync(HttpMethod.Get, "/quorate/database", other));
-        Assert.Equal((404, "404 page not found\n"), await AskAsync(HttpMethod.Post, "/quorate/database", other));
         Assert.Equal((404, "member not found\n"), await AskAsync(HttpMethod.Post, "/quorate/database/request", "1234"));
 
         // Request the database in the name of another, healthy member. The server sends the database to that member, not in the

@@ -1,5 +1,5 @@
 using Quorate.EndToEnd.Tests.Processes;
-using Quorate.Transport.Issuing;
+using Quorate.Protocol.Transport.Issuing;
 
 namespace Quorate.EndToEnd.Tests.Secrets;
 

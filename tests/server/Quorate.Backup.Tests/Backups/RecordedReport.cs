@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using Quorate.Backup.Capture;
-using Quorate.Server.Logging;
+using Quorate.Diagnostics.Logging;
 
 namespace Quorate.Backup.Tests.Backups;
 

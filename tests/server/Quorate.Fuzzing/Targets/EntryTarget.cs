@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Quorate.Fuzzing.Engine;
 using Quorate.Protocol;
 using Quorate.Protocol.Wire;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Membership;
 

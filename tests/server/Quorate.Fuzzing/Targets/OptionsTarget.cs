@@ -1,7 +1,10 @@
 using System.Text;
+using Quorate.Diagnostics.Settings;
 using Quorate.Fuzzing.Engine;
 using Quorate.Server.Hosting;
+using Quorate.Server.Hosting.Configuration;
 using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Hosting.Settings;
 
 namespace Quorate.Fuzzing.Targets;
 

@@ -1,6 +1,6 @@
 using System.Buffers;
 using Quorate.Fuzzing.Engine;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Server.Peers;
 
 namespace Quorate.Fuzzing.Targets;

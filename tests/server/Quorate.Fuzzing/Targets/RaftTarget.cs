@@ -1,5 +1,5 @@
 using Quorate.Fuzzing.Engine;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Fuzzing.Targets;
 

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Quorate.Auth;
+using Quorate.Auth.Errors;
 using Quorate.Fuzzing.Engine;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
@@ -8,9 +9,9 @@ using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
+using Quorate.Replication.Health;
+using Quorate.Replication.Membership;
 using Quorate.Server.Api.Calls;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 using Quorate.Storage.Bolt;
 
 namespace Quorate.Fuzzing.Targets;

@@ -1,6 +1,6 @@
 using Quorate.Fuzzing.Engine;
-using Quorate.Raft;
-using Quorate.Server.Membership;
+using Quorate.Raft.Messages;
+using Quorate.Replication.Membership;
 using Quorate.Storage;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;

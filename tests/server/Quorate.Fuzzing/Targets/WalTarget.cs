@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 using Quorate.Fuzzing.Engine;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Storage;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;

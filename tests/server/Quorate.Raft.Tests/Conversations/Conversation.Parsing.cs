@@ -1,4 +1,5 @@
 using System.Text;
+using Quorate.Raft.Messages;
 using Quorate.Raft.Tests.Network;
 
 namespace Quorate.Raft.Tests.Conversations;

@@ -1,5 +1,7 @@
 using System.Text;
+using Quorate.Raft.Messages;
 using Quorate.Raft.Tests.Network;
+using Quorate.Raft.Verification;
 
 namespace Quorate.Raft.Tests.Conversations;
 

@@ -1,4 +1,5 @@
 using System.Text;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Raft.Tests.Conversations;
 

@@ -1,7 +1,7 @@
 namespace Quorate.Raft.Tests.Network;
 
 /// <summary>A random number generator that returns a fixed value, so that a test can choose the election timeouts.</summary>
-public sealed class FixedRandom : Random
+internal sealed class FixedRandom : Random
 {
     public int Value { get; set; }
 

@@ -1,7 +1,9 @@
+using Quorate.Raft.Messages;
+
 namespace Quorate.Raft.Tests.Network;
 
 /// <summary>The state of a node that survives a crash: exactly the writes that were completed.</summary>
-public sealed class TestDisk
+internal sealed class TestDisk
 {
     public HardState HardState { get; set; }
 

@@ -1,6 +1,9 @@
 using System.Buffers.Binary;
 using System.IO.Hashing;
+using Quorate.Raft.Log;
+using Quorate.Raft.Messages;
 using Quorate.Raft.Quorum;
+using Quorate.Raft.Verification;
 
 namespace Quorate.Raft.Tests.Network;
 
@@ -8,7 +11,7 @@ namespace Quorate.Raft.Tests.Network;
 /// Hosts one <see cref="RaftNode"/> with a disk that can be slow, a state machine that hashes the applied entries, and a callback
 /// for outgoing messages.
 /// </summary>
-public sealed class TestNode
+internal sealed class TestNode
 {
     private readonly Func<RaftOptions> _options;
     private readonly Queue<Append> _writing = [];

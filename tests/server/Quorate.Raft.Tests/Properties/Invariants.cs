@@ -1,4 +1,7 @@
 using System.Buffers.Binary;
+using Quorate.Raft.Log;
+using Quorate.Raft.Messages;
+using Quorate.Raft.Replication;
 using Quorate.Raft.Tests.Network;
 
 namespace Quorate.Raft.Tests.Properties;

@@ -1,3 +1,4 @@
+using Quorate.Raft.Messages;
 using Quorate.Raft.Tests.Network;
 
 namespace Quorate.Raft.Tests.Properties;

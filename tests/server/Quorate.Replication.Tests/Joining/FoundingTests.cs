@@ -1,5 +1,5 @@
 using Quorate.Replication.Joining;
-using Quorate.Server.Replication;
+using Quorate.Replication.Running;
 using Quorate.Simulation.Disks;
 
 namespace Quorate.Replication.Tests.Joining;

@@ -2,8 +2,7 @@ using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Joining;
 using Quorate.Replication.Restarting;
-using Quorate.Server.Replication;
-using Member = Quorate.Server.Replication.Member;
+using Member = Quorate.Replication.Running.Member;
 using Outcome = Quorate.Protocol.Verdicts.DrainResponse.Types.Outcome;
 
 namespace Quorate.Replication.Tests.Joining;
@@ -28,7 +27,7 @@ public sealed class HandoverTests
         _cluster.RunFor(TimeSpan.FromSeconds(3));
     }
 
-    private IMember Leader => _cluster.Leader.Running;
+    private Member Leader => _cluster.Leader.Running;
 
     private string Members => string.Join(' ', Leader.Cluster.Sorted.Select(each => each.IsLearner ? "?" : each.Name).Order());
 
@@ -422,7 +421,7 @@ public sealed class HandoverTests
     }
 
     private DrainResponse Drain(string name) => _cluster.RunningMachines.Where(each => !each.Running.Stopped.IsCompleted).ToList()
-        .Select(each => _cluster.Wait(((IMember)each.Running).DrainAsync(new DrainRequest { Name = name })))
+        .Select(each => _cluster.Wait(each.Running.DrainAsync(new DrainRequest { Name = name })))
         .MaxBy(response => response.Outcome)!;
 
     private void Pause(TimeSpan time) => _cluster.Wait(Leader.ProposeAsync(

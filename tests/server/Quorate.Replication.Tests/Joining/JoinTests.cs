@@ -1,8 +1,10 @@
-using Quorate.Raft;
+using Quorate.Raft.Log;
+using Quorate.Raft.Messages;
+using Quorate.Raft.Verification;
 using Quorate.Replication.Joining;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Running;
 using Quorate.Replication.Starting;
-using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Storage.Files;
 
@@ -317,7 +319,7 @@ public sealed class JoinTests
             // empty log contacts no peer, so it never gets that reply.
             if (!hasEmptyLog)
             {
-                added.Running.ReportRemoved();
+                added.Running.ReportRemoved(reporter: 0);
             }
 
             _cluster.Wait(added.Running.Stopped);

@@ -4,7 +4,7 @@ using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Joining;
 using Quorate.Replication.Restarting;
 using Quorate.Server.Replication;
-using Member = Quorate.Server.Replication.Member;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Replication.Tests.Joining;
 
@@ -182,7 +182,7 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
             ChangeAsync("remove", Reach(endpoint).RemoveMemberAsync(id, cancellation));
 
         public Task<SpareOfferResponse> OfferAsync(JoinEndpoint endpoint, SpareOfferRequest offer,
-            CancellationToken cancellation) => ((IMember)Reach(endpoint)).OfferSpareAsync(offer);
+            CancellationToken cancellation) => ((Member)Reach(endpoint)).OfferSpareAsync(offer);
 
         public async Task<WaitingMember> DescribeAsync(JoinEndpoint endpoint, CancellationToken cancellation)
         {

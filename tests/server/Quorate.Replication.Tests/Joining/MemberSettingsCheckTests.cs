@@ -1,5 +1,6 @@
 using Quorate.Replication.Joining;
-using Quorate.Server.Membership;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Running;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Files;
@@ -95,7 +96,7 @@ public sealed class MemberSettingsCheckTests
         machine.Disk = old;
 
         Member member = _cluster.Wait(_joining.Start(machine));
-        member.ReportRemoved();
+        member.ReportRemoved(reporter: 0);
         _cluster.Wait(member.Stopped);
 
         Assert.False(member.WasRemoved);
@@ -285,7 +286,7 @@ public sealed class MemberSettingsCheckTests
     }
 
     private static IEnumerable<Concern> ConcernsOf(VirtualMember machine) =>
-        ((IMember)machine.Running).Verdict.Concerns.Where(each => each.Kind != ConcernKind.EvenVoters);
+        machine.Running.Verdict.Concerns.Where(each => each.Kind != ConcernKind.EvenVoters);
 
     private static void AssertReports(VirtualMember machine, ConcernKind kind, string text)
     {

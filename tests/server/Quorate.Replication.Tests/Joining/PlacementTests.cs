@@ -1,5 +1,4 @@
 using Quorate.Replication.Joining;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Joining;
 
@@ -13,7 +12,7 @@ public sealed class PlacementTests
 
     public PlacementTests() => _joining = new JoiningCluster(_cluster);
 
-    private ClusterVerdict Verdict => ((IMember)_cluster.Leader.Running).Verdict;
+    private ClusterVerdict Verdict => _cluster.Leader.Running.Verdict;
 
     private string Voters => string.Join(' ', _cluster.Leader.Running.Cluster.Voters.Select(voter => voter.Name).Order());
 
@@ -31,7 +30,7 @@ public sealed class PlacementTests
         _cluster[2].Stop();
         _cluster.RunFor(s_patience / 2);
         Assert.Equal("a b c", Voters);
-        Assert.InRange(((IMember)_cluster.Leader.Running).ReplacementDue!.Value.TotalSeconds, 10, 16);
+        Assert.InRange(_cluster.Leader.Running.ReplacementDue!.Value.TotalSeconds, 10, 16);
         Assert.Equal(["a", "b"], Verdict.Placement.CriticalZones!);
 
         _cluster.RunFor(s_patience);
@@ -120,7 +119,7 @@ public sealed class PlacementTests
         _cluster.Loses = message => message.From == crashed || message.To == crashed;
         foreach (int observer in (int[])[near, far])
         {
-            ((IPeerHandler)_cluster[observer].Running).ReportStopped(crashed);
+            _cluster[observer].Running.ReportStopped(crashed);
             _cluster.RunFor(TimeSpan.FromMilliseconds(200));
         }
 

@@ -324,7 +324,7 @@ public sealed class RefusedMemberTests
 
         recovered.Start();
         _cluster.Until(() => recovered.Running.IsReady);
-        _cluster.Machines[..2].ForEach(machine => machine.Running.ReportRemoved());
+        _cluster.Machines[..2].ForEach(machine => machine.Running.ReportRemoved(reporter: 0));
         _cluster.Until(() => _cluster.Machines[..2].All(machine => machine.Running.WasRemoved));
         _cluster.Machines.ForEach(machine => machine.Crash());
 

@@ -1,7 +1,7 @@
 using Quorate.Protocol.Verdicts;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Joining;
-using Quorate.Server.Replication;
+using Quorate.Replication.Running;
 
 namespace Quorate.Replication.Tests.Joining;
 
@@ -87,7 +87,7 @@ public sealed class ReplicaTests
             Assert.StartsWith("Replica r is not connected", Assert.Single(ConcernsOf(_cluster.Leader)).Text);
         }
 
-        _cluster.Wait(((IMember)Leader).DrainAsync(new DrainRequest { Name = "r" }));
+        _cluster.Wait(Leader.DrainAsync(new DrainRequest { Name = "r" }));
 
         Assert.Contains(Leader.Cluster.Sorted, member => member.Name == "r");
     }
@@ -119,7 +119,7 @@ public sealed class ReplicaTests
         Assert.DoesNotContain("cluster init", text);
     }
 
-    private static IReadOnlyList<Concern> ConcernsOf(VirtualMember machine) => ((IMember)machine.Running).Verdict.Concerns;
+    private static IReadOnlyList<Concern> ConcernsOf(VirtualMember machine) => machine.Running.Verdict.Concerns;
 
     private void AssertNoConcerns()
     {

@@ -1,4 +1,5 @@
 using Quorate.Replication.Joining;
+using Quorate.Replication.Running;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 using static Quorate.Replication.Tests.Joining.VirtualRestore;
@@ -38,7 +39,7 @@ public sealed class RestoreMistakeTests
 
         const string Text = "was restored as a cluster of one";
         Assert.Equal(warns, _cluster[0].Lines.Any(line => line.Contains(Text, StringComparison.Ordinal)));
-        Assert.Equal(warns, ((IMember)_cluster[0].Running).Verdict.Concerns.Any(each => each.Text.Contains(Text)));
+        Assert.Equal(warns, _cluster[0].Running.Verdict.Concerns.Any(each => each.Text.Contains(Text)));
     }
 
     [Fact]
@@ -185,7 +186,7 @@ public sealed class RestoreMistakeTests
         _joining.Bootstrap(_cluster.Machines[1..]);
 
         _cluster.RunFor(TimeSpan.FromSeconds(3));
-        IReadOnlyList<Concern> concerns = ((IMember)_cluster[1].Running).Verdict.Concerns;
+        IReadOnlyList<Concern> concerns = _cluster[1].Running.Verdict.Concerns;
         Assert.Equal([(ConcernKind.NeverStarted, null), (ConcernKind.OtherCluster, null)],
             concerns.Select(each => (each.Kind, each.Command)));
     }

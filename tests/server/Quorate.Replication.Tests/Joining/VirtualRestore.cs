@@ -1,7 +1,7 @@
 using System.Text;
 using Quorate.Mvcc.Backing;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;

@@ -1,7 +1,6 @@
 using System.Numerics;
 using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Tests.Lifecycle;
 

@@ -1,6 +1,5 @@
 using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Tests.Lifecycle;
 

@@ -1,4 +1,4 @@
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Queues;
 
 namespace Quorate.Replication.Tests.Loop;
@@ -12,7 +12,7 @@ public sealed class InboxTests
     [InlineData(MessageType.Prop, 8, false)]
     [InlineData(MessageType.App, 0, true)]
     [InlineData(MessageType.ReadIndex, 8, true)]
-    public void Only_writes_are_dropped_while_the_waiting_entries_exceed_their_limit(MessageType type, int bytes, bool passes)
+    internal void Only_writes_are_dropped_while_the_waiting_entries_exceed_their_limit(MessageType type, int bytes, bool passes)
     {
         Assert.True(Receive(MessageType.App, 5000));
         Assert.Equal(passes, Receive(type, bytes));

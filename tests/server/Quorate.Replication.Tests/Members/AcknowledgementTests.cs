@@ -1,4 +1,5 @@
 using Quorate.Raft;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Replication.Tests.Members;
 

@@ -1,5 +1,4 @@
 using Quorate.Protocol;
-using Quorate.Server.Replication;
 using Quorate.Storage.Schema;
 
 namespace Quorate.Replication.Tests.Members;

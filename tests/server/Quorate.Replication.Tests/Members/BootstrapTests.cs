@@ -1,3 +1,4 @@
+using Quorate.Raft.Messages;
 using Quorate.Server.Replication;
 using Quorate.Storage.Wal;
 
@@ -137,11 +138,11 @@ public sealed class BootstrapTests
         cluster.Machines.ForEach(machine => machine.Start());
         WalContents[] logs = [.. cluster.Machines.Select(machine =>
             WriteAheadLog.Read(machine.Running.Options.Files, "/data/member/wal", default))];
-        Assert.All(logs, log => Assert.Equal(new Raft.HardState(1, 0, 3), log.HardState));
+        Assert.All(logs, log => Assert.Equal(new HardState(1, 0, 3), log.HardState));
         Assert.All(logs, log => Assert.Equal(
             logs[0].Entries.Select(entry => (entry.Index, entry.Term, Convert.ToHexString(entry.Data.Span))),
             log.Entries.Select(entry => (entry.Index, entry.Term, Convert.ToHexString(entry.Data.Span)))));
-        ulong[] ids = [.. logs[0].Entries.Select(entry => Raft.RaftWire.DecodeConfChange(entry.Data).NodeId)];
+        ulong[] ids = [.. logs[0].Entries.Select(entry => RaftWire.DecodeConfChange(entry.Data).NodeId)];
         Assert.Equal(ids.Order(), ids);
     }
 

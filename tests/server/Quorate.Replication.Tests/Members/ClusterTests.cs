@@ -1,6 +1,6 @@
 using Quorate.Protocol;
-using Quorate.Raft;
-using Quorate.Server.Membership;
+using Quorate.Raft.Messages;
+using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Tests.Members;
 

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Replication.Applying;
-using Quorate.Server.Replication;
+using Quorate.Replication.Running;
 using Quorate.Storage.Bolt;
 
 namespace Quorate.Replication.Tests.Members;

@@ -1,5 +1,5 @@
 using Quorate.Protocol;
-using Quorate.Server.Membership;
+using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Tests.Members;
 

@@ -1,6 +1,5 @@
 using Quorate.Protocol;
-using Quorate.Raft;
-using Quorate.Server.Replication;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Replication.Tests.Members;
 
@@ -249,7 +248,7 @@ public sealed class FailoverTests
     {
         foreach (VirtualMember observer in observers)
         {
-            ((IPeerHandler)observer.Running).ReportStopped(stopped.Running.Id);
+            observer.Running.ReportStopped(stopped.Running.Id);
         }
     }
 

@@ -1,8 +1,7 @@
 using Google.Protobuf;
 using Quorate.Fairness;
 using Quorate.Protocol;
-using Quorate.Raft;
-using Quorate.Server.Replication;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Replication.Tests.Members;
 
@@ -187,7 +186,7 @@ public sealed class FairLogTests
 
     private static Task<object> Propose(VirtualMember machine, Call call, InternalRaftRequest request,
         CancellationToken cancellation = default) =>
-        ((IMember)machine.Running).ProposeAsync(request, call, cancellation).AsTask();
+        machine.Running.ProposeAsync(request, call, cancellation).AsTask();
 
     /// <summary>Sends many requests, and runs the member until it has proposed as many of them as it can.</summary>
     private static Task<object>[] Flood(VirtualMember machine, Call call, int count, Func<InternalRaftRequest> request)

@@ -140,7 +140,7 @@ public sealed class FenceTests
         cluster.Until(() => cluster[0].Running.IsReady);
         cluster.Put(cluster[0], "key", "new");
 
-        ((IPeerHandler)cluster[0].Running).ReportStranger(cluster[1].Running.Id, [cluster[1].PeerUrl]);
+        cluster[0].Running.ReportStranger(cluster[1].Running.Id, [cluster[1].PeerUrl]);
         cluster.RunFor(TimeSpan.FromSeconds(3));
 
         Assert.Equal(stops, cluster[0].Running.Stopped.IsCompleted);

@@ -11,13 +11,13 @@ public sealed class FirstStartResumerTests
     [InlineData(CrashLoss.None)]
     [InlineData(CrashLoss.All)]
     [InlineData(CrashLoss.AnySector)]
-    public void A_single_member_recovers_from_a_crash_during_its_first_start(CrashLoss loss) =>
+    internal void A_single_member_recovers_from_a_crash_during_its_first_start(CrashLoss loss) =>
         Interrupt(loss, _ => new VirtualCluster("a"), joins: false);
 
     [Theory]
     [InlineData(CrashLoss.None)]
     [InlineData(CrashLoss.AnySector)]
-    public void A_joining_member_recovers_from_a_crash_during_its_first_start(CrashLoss loss) => Interrupt(loss, _ =>
+    internal void A_joining_member_recovers_from_a_crash_during_its_first_start(CrashLoss loss) => Interrupt(loss, _ =>
     {
         VirtualCluster cluster = VirtualCluster.Started("b");
         VirtualMember joiner = cluster.AddMachine("a");

@@ -1,5 +1,5 @@
 using Quorate.Replication.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Running;
 
 namespace Quorate.Replication.Tests.Members;
 
@@ -112,7 +112,7 @@ public sealed class ForcedRecoveryTests
         cluster[1].Start();
         Member old = cluster[1].Running;
         cluster.RunFor(TimeSpan.FromSeconds(1));
-        old.ReportRemoved();
+        old.ReportRemoved(reporter: 0);
         cluster.Until(() => old.Stopped.IsCompleted);
 
         Assert.True(old.WasRemoved);

@@ -80,7 +80,7 @@ public sealed class ForgottenForceFlagTests
         bool Warns()
         {
             _cluster.RunFor(TimeSpan.FromSeconds(3));
-            return ((IMember)First.Running).Verdict.Concerns.Any(each => each.Text.Contains("runs with --force-new-cluster"));
+            return First.Running.Verdict.Concerns.Any(each => each.Text.Contains("runs with --force-new-cluster"));
         }
     }
 
@@ -88,7 +88,7 @@ public sealed class ForgottenForceFlagTests
     [InlineData(CrashLoss.All)]
     [InlineData(CrashLoss.None)]
     [InlineData(CrashLoss.LastSector)]
-    public void After_a_crash_at_any_step_of_the_recovery_the_flag_still_makes_a_cluster_of_one(CrashLoss loss)
+    internal void After_a_crash_at_any_step_of_the_recovery_the_flag_still_makes_a_cluster_of_one(CrashLoss loss)
     {
         Grow();
         _cluster.Put(First, "key", "kept");

@@ -1,6 +1,6 @@
 using Google.Protobuf;
 using Quorate.Protocol;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Applying;
 
 namespace Quorate.Replication.Tests.Members;

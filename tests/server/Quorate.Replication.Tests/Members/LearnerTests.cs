@@ -1,5 +1,5 @@
-using Quorate.Raft;
-using Quorate.Server.Replication;
+using Quorate.Raft.Messages;
+using Quorate.Replication.Running;
 
 namespace Quorate.Replication.Tests.Members;
 

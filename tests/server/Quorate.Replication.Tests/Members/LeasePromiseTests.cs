@@ -1,5 +1,4 @@
 using Quorate.Protocol;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
 
@@ -60,7 +59,7 @@ public sealed class LeasePromiseTests
         Grant(Id, ttl: 60);
         (leader.ImitatesGo, leader.IsConnected) = (isGo, false);
 
-        Array.ForEach(followers, follower => ((IPeerHandler)follower.Running).ReportStopped(leader.Running.Id));
+        Array.ForEach(followers, follower => follower.Running.ReportStopped(leader.Running.Id));
         _cluster.Settle();
 
         Assert.Equal(remaining, followers.Single(follower => follower.Running.IsLeader).Running.Leases.Find(Id)!.RemainingTtl);

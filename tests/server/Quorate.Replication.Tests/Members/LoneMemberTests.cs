@@ -1,5 +1,3 @@
-using Quorate.Server.Replication;
-
 namespace Quorate.Replication.Tests.Members;
 
 /// <summary>A cluster of one whose flags no longer match what it has stored.</summary>
@@ -12,7 +10,7 @@ public sealed class LoneMemberTests
 
     private VirtualMember Lone => _cluster[0];
 
-    private bool HasConcern => ((IMember)Lone.Running).Verdict.Concerns.Any(each => each.Text.Contains(Finding));
+    private bool HasConcern => Lone.Running.Verdict.Concerns.Any(each => each.Text.Contains(Finding));
 
     [Fact]
     public void It_warns_of_a_list_with_others_until_it_gets_a_peer()

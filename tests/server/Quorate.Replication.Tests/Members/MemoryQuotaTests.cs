@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
-using Quorate.Server.Replication;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Replication.Tests.Members;
 
@@ -31,7 +31,7 @@ public sealed class MemoryQuotaTests
         _cluster.RunFor(TimeSpan.FromSeconds(5));
     }
 
-    private IEnumerable<Concern> Concerns => ((IMember)_cluster.Leader.Running).Verdict.Concerns;
+    private IEnumerable<Concern> Concerns => _cluster.Leader.Running.Verdict.Concerns;
 
     private bool HasAlarm => _cluster.Leader.Running.Alarms.Count > 0;
 
@@ -142,7 +142,7 @@ public sealed class MemoryQuotaTests
         Fill();
         Apply(new() { AuthRoleAdd = new() { Name = ReplacementPause.RoleFor(_cluster.Time.GetUtcNow().AddHours(1)) } });
 
-        Assert.InRange(((IMember)_cluster.Leader.Running).Report.PauseMs, 3_590_000, 3_601_000);
+        Assert.InRange(_cluster.Leader.Running.Report.PauseMs, 3_590_000, 3_601_000);
     }
 
     [Fact]
@@ -207,7 +207,7 @@ public sealed class MemoryQuotaTests
         _cluster.Put(small, "through the full member", "");
 
         _cluster.Put(large, new string('k', 200_000), "");
-        Server.Replication.Member stopping = small.Running;
+        Member stopping = small.Running;
         _cluster.Until(() => stopping.Stopped.IsCompleted);
 
         Assert.Contains("has outgrown the memory", stopping.Failure!.Message);
@@ -345,94 +345,13 @@ public sealed class MemoryQuotaTests
         Assert.All("abc", key => Assert.NotNull(VirtualCluster.Peek(_cluster.Leader, $"{key}")));
     }
 
-    [Fact]
-    public void Beside_voters_with_the_former_rule_a_full_member_stays_and_their_alarm_ends_after_the_upgrade()
-    {
-        _small = _small[1..];
-        _cluster.Machines.ForEach(ImitateFormerRule);
-        _cluster.RunFor(TimeSpan.FromSeconds(5));
-        Add(130);
-        var raise = new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate, Alarm = AlarmType.Nospace };
-        Apply(new() { Alarm = new(raise) { MemberID = Quorate.Replication.Applying.AlarmStore.MemoryId } });
-
-        _cluster.RunFor(TimeSpan.FromSeconds(10));
-
-        Assert.Equal((true, false), (HasAlarm, _small[0].Running.Stopped.IsCompleted));
-        Assert.Contains(_small[0].Running.Findings.All, each => each.Text.Contains("Voters on 0.6.0", StringComparison.Ordinal));
-        _cluster.Machines.ForEach(machine => machine.AdjustReport = report => report);
-        _cluster.Until(() => !HasAlarm);
-    }
-
-    [Fact]
-    public void A_start_that_would_make_voters_with_the_former_rule_refuse_writes_is_declined_until_the_data_fits()
-    {
-        VirtualMember upgraded = StopAndShrinkOne(keys: 103);
-        _cluster.Machines.ForEach(ImitateFormerRule);
-
-        BootstrapException refusal = Assert.Throws<BootstrapException>(() => upgraded.Start());
-
-        Assert.Contains("too little memory for the data", refusal.Message);
-        Assert.True(refusal.ForbidsRestart);
-        Assert.Empty(upgraded.Sent);
-        Add(1);
-        CleanUp();
-        _cluster.RunFor(TimeSpan.FromSeconds(5));
-        upgraded.Start();
-        _cluster.Until(() => upgraded.Running.Keyspace.KeyCount == 0);
-    }
-
-    [Fact]
-    public void A_declined_start_is_declined_again_although_a_voter_is_briefly_away()
-    {
-        VirtualMember other = _small[1], upgraded = StopAndShrinkOne(keys: 103);
-        _cluster.Machines.ForEach(ImitateFormerRule);
-        other.IsConnected = false;
-        Task<Server.Replication.Member> start =
-            Server.Replication.Member.StartAsync(upgraded.Options(joins: false), upgraded, CancellationToken.None);
-
-        _cluster.RunFor(TimeSpan.FromSeconds(6));
-        other.IsConnected = true;
-
-        Assert.Throws<BootstrapException>(() => _cluster.Wait(start));
-    }
-
-    [Fact]
-    public void A_nearly_full_member_does_not_wait_for_a_hanging_voter_if_the_others_have_the_present_rule()
-    {
-        VirtualMember hanging = _small[1], restarted = StopAndShrinkOne(keys: 90);
-        hanging.LinkDelay = TimeSpan.FromSeconds(2);
-        Task<Server.Replication.Member> start =
-            Server.Replication.Member.StartAsync(restarted.Options(joins: false), restarted, CancellationToken.None);
-
-        _cluster.RunFor(hanging.LinkDelay / 4);
-
-        Assert.True(start.IsCompletedSuccessfully);
-    }
-
     [Theory]
-    [InlineData(true, 200)]
-    [InlineData(false, 1500)]
-    public void A_start_is_declined_although_one_voter_responds_later(bool isOld, int milliseconds)
-    {
-        VirtualMember slow = _small[1], upgraded = StopAndShrinkOne(keys: 103);
-        ImitateFormerRule(isOld ? slow : _cluster.Leader);
-        slow.LinkDelay = TimeSpan.FromMilliseconds(milliseconds);
-
-        Assert.Contains("too little memory", Assert.Throws<BootstrapException>(() => upgraded.Start()).Message);
-    }
-
-    [Theory]
-    [InlineData(90, true, "")]
-    [InlineData(100, true, "")]
-    [InlineData(103, false, "")]
-    [InlineData(103, true, "down")]
-    [InlineData(103, true, "full")]
-    public void A_nearly_full_member_starts_if_it_stops_no_writes_or_the_others_need_it(int keys, bool areOld, string third)
+    [InlineData(90)]
+    [InlineData(103)]
+    public void A_nearly_full_member_starts_although_a_voter_is_away(int keys)
     {
         VirtualMember other = _small[1], restarted = StopAndShrinkOne(keys);
-        _cluster.Machines.FindAll(_ => areOld).ForEach(ImitateFormerRule);
-        _small = third == "full" ? [restarted, other] : _small;
-        other.IsConnected = third != "down";
+        other.IsConnected = false;
 
         restarted.Start();
 
@@ -477,12 +396,6 @@ public sealed class MemoryQuotaTests
     }
 
     private static string KeyOf(int number) => $"{number}".PadRight(10_000);
-
-    private static void ImitateFormerRule(VirtualMember machine) => machine.AdjustReport = report =>
-    {
-        report.ClearPackableBytes();
-        return report;
-    };
 
     /// <summary>Adds keys while all members have room. Then it stops a follower, and makes it the only small one.</summary>
     private VirtualMember StopAndShrinkOne(int keys)

@@ -1,6 +1,6 @@
 using Quorate.Protocol;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Membership;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Replication.Tests.Members;
 
@@ -40,7 +40,7 @@ public sealed class MistakenChangeTests
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
 
-        cluster.Machines.ForEach(machine => machine.Running.ReportRemoved());
+        cluster.Machines.ForEach(machine => machine.Running.ReportRemoved(reporter: 0));
         cluster.RunFor(TimeSpan.FromSeconds(2));
 
         Assert.All(cluster.Machines, machine => cluster.Put(machine, "key", machine.Name));
@@ -53,11 +53,11 @@ public sealed class MistakenChangeTests
     public void The_list_of_a_Go_member_confirms_only_a_removal_that_it_has_reported_itself(bool hasReported)
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
-        IMember member = cluster[0].Running;
+        Member member = cluster[0].Running;
         (cluster[1].ImitatesGo, cluster[1].ReportedMember) = (true, each => each.Id == member.Id ? each with { Id = 1 } : each);
 
-        ((IPeerHandler)member).ReportRemoved(cluster[2].Running.Id);
-        ((IPeerHandler)member).ReportRemoved(cluster[hasReported ? 1 : 2].Running.Id);
+        member.ReportRemoved(cluster[2].Running.Id);
+        member.ReportRemoved(cluster[hasReported ? 1 : 2].Running.Id);
         cluster.RunFor(TimeSpan.FromSeconds(2));
 
         Assert.Equal(hasReported, cluster[0].Lines.Exists(line => line.Contains("member was removed", StringComparison.Ordinal)));

@@ -6,7 +6,7 @@ namespace Quorate.Replication.Tests.Members;
 /// <summary>
 /// Creates simulated clusters in which some members pretend to be Go etcd. Also has helpers that make the members' data diverge.
 /// </summary>
-public static class MixedClusters
+internal static class MixedClusters
 {
     /// <summary>
     /// Starts a cluster with 20 keys, at revision 21. Members whose names begin with "go" pretend to be Go etcd.

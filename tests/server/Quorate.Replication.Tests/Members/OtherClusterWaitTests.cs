@@ -1,4 +1,4 @@
-using Quorate.Server.Replication;
+using Quorate.Replication.Running;
 
 namespace Quorate.Replication.Tests.Members;
 

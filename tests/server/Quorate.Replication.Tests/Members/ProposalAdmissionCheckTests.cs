@@ -1,6 +1,8 @@
 using Google.Protobuf;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
+using Quorate.Raft.Messages;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Replication.Tests.Members;
 
@@ -38,7 +40,7 @@ public sealed class ProposalAdmissionCheckTests
         foreach (Version version in (Version[])[new(3, 5), new(3, 7)])
         {
             VirtualCluster cluster = Start(version);
-            Server.Replication.Member member = cluster[0].Running;
+            Member member = cluster[0].Running;
             ulong before = member.CommittedIndex;
             bool mayPropose = version.Minor == 7;
 
@@ -94,7 +96,7 @@ public sealed class ProposalAdmissionCheckTests
         string proposed, string applied)
     {
         VirtualCluster cluster = Start(new(3, minor));
-        Server.Replication.Member member = cluster[0].Running;
+        Member member = cluster[0].Running;
         List<InternalRaftRequest> changes =
         [
             new() { AuthRoleRevokePermission = new() { Role = "u", Key = Bytes("b") } },
@@ -140,7 +142,7 @@ public sealed class ProposalAdmissionCheckTests
     public void A_cluster_at_version_3_5_rejects_a_put_in_a_nested_transaction_during_a_NOSPACE_alarm()
     {
         VirtualCluster cluster = Start(new(3, 5));
-        Server.Replication.Member member = cluster[0].Running;
+        Member member = cluster[0].Running;
         Propose(cluster, new InternalRaftRequest
         {
             Alarm = new AlarmRequest
@@ -168,7 +170,7 @@ public sealed class ProposalAdmissionCheckTests
         cluster.RunFor(TimeSpan.FromSeconds(12));
 
         InternalRaftRequest revoke = Assert.Single(cluster.Leader.Sent.SelectMany(message => message.Entries)
-            .Where(entry => entry.Type == Raft.EntryType.Normal && entry.Data.Length > 0).DistinctBy(entry => entry.Index)
+            .Where(entry => entry.Type == EntryType.Normal && entry.Data.Length > 0).DistinctBy(entry => entry.Index)
             .Select(entry => InternalRaftRequest.Parser.ParseFrom(entry.Data.Span)), request => request.LeaseRevoke is not null);
         Assert.Equal(("root", cluster.Leader.Running.Auth.Revision), (revoke.Header.Username, revoke.Header.AuthRevision));
         Assert.All(cluster.Machines, machine => Assert.Null(VirtualCluster.Peek(machine, "a")));
@@ -233,7 +235,7 @@ public sealed class ProposalAdmissionCheckTests
         }
     }
 
-    private static RequestHeader HeaderOf(string user, Server.Replication.Member member) =>
+    private static RequestHeader HeaderOf(string user, Member member) =>
         new() { Username = user, AuthRevision = member.Auth.Revision };
 
     private static RequestOp Put(string key, long lease = 0, bool hasPrevious = false) =>

@@ -1,4 +1,4 @@
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Simulation.Disks;
 
 namespace Quorate.Replication.Tests.Members;
@@ -58,7 +58,7 @@ public sealed class ReceivedSnapshotTests
     [Theory]
     [InlineData(CrashLoss.Tail)]
     [InlineData(CrashLoss.AnySector)]
-    public void A_member_that_crashes_while_writing_a_snapshot_record_and_entries_to_its_WAL_can_restart(CrashLoss loss)
+    internal void A_member_that_crashes_while_writing_a_snapshot_record_and_entries_to_its_WAL_can_restart(CrashLoss loss)
     {
         for (int time = 0; time < 10; time++)
         {

@@ -1,6 +1,6 @@
 using Google.Protobuf;
 using Quorate.Protocol;
-using Quorate.Server.Replication;
+using Quorate.Replication.Health;
 
 namespace Quorate.Replication.Tests.Members;
 

@@ -1,4 +1,4 @@
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Simulation.Disks;
 
 namespace Quorate.Replication.Tests.Members;

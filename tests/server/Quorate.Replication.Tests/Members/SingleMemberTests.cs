@@ -1,4 +1,5 @@
 using Quorate.Protocol;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Replication.Tests.Members;
 
@@ -100,7 +101,7 @@ public sealed class SingleMemberTests
     public void The_keys_of_a_lease_are_deleted_when_the_lease_expires()
     {
         VirtualCluster cluster = VirtualCluster.Started("alone");
-        Server.Replication.Member member = cluster[0].Running;
+        Member member = cluster[0].Running;
         var granted = (LeaseGrantResponse)cluster.Wait(member.ProposeAsync(
             new InternalRaftRequest { LeaseGrant = new LeaseGrantRequest { ID = 7, TTL = 1 } }, CancellationToken.None).AsTask());
         Assert.Equal(2, granted.TTL);

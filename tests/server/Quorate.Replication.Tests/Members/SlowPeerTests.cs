@@ -1,4 +1,4 @@
-using Quorate.Server.Membership;
+using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Tests.Members;
 

@@ -2,9 +2,8 @@ using Google.Protobuf;
 using Google.Protobuf.Reflection;
 using Quorate.Protocol;
 using Quorate.Protocol.Wire;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
 
@@ -72,7 +71,7 @@ public sealed class UnknownFieldsInEntriesTests
     {
         var cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember follower = cluster.Machines.First(machine => machine != cluster.Leader);
-        bool Reports() => ((IMember)follower.Running).Verdict.Concerns
+        bool Reports() => follower.Running.Verdict.Concerns
             .Any(concern => concern.Kind == ConcernKind.EntrySkipped && concern.MemberId == follower.Running.Id);
 
         cluster.Carry(follower, new Message

@@ -2,7 +2,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using Google.Protobuf;
 using Quorate.Protocol;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
 using Quorate.Server.Replication;
 

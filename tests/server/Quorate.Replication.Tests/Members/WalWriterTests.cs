@@ -1,8 +1,8 @@
 using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
 using Quorate.Replication.Loop;
 using Quorate.Replication.Queues;
-using Quorate.Server.Operations;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Wal;
 

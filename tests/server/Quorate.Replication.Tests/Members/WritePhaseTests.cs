@@ -2,7 +2,6 @@ using System.Diagnostics;
 using Google.Protobuf;
 using Quorate.Fairness;
 using Quorate.Protocol;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;
 
@@ -21,7 +20,7 @@ public sealed class WritePhaseTests
         _cluster.Settle();
         VirtualMember machine = _cluster.Machines.First(each => each.Running.IsLeader == atLeader);
         var call = new Call();
-        _ = ((IMember)machine.Running).ProposeAsync(Put(), call, CancellationToken.None).AsTask();
+        _ = machine.Running.ProposeAsync(Put(), call, CancellationToken.None).AsTask();
 
         Assert.Empty(call.Phases);
         _cluster.Machines.ForEach(each => each.MayRun = loop => loop != "log-writer");
@@ -40,24 +39,12 @@ public sealed class WritePhaseTests
         Assert.InRange(call.Times[WritePhase.Committed], call.Times[WritePhase.Proposed], settled);
     }
 
-    [Theory]
-    [InlineData(false, typeof(PutResponse))]
-    [InlineData(true, typeof(OperationCanceledException))]
-    public void A_callback_receives_the_outcome_of_its_write(bool isCancelled, Type expected)
-    {
-        var call = new Call { IsCancelled = isCancelled };
-        _cluster[0].Running.Propose(Put(), call, CancellationToken.None);
-
-        _cluster.Until(() => call.Outcome is not null);
-        Assert.IsType(expected, call.Outcome);
-    }
-
     [Fact]
     public void A_read_without_a_quorum_ends_when_its_call_is_cancelled()
     {
         var call = new Call();
         _cluster[0].IsConnected = false;
-        Task read = ((IMember)_cluster[0].Running).BeginReadBarrier(call, CancellationToken.None).AsTask();
+        Task read = _cluster[0].Running.BeginReadBarrier(call, CancellationToken.None).AsTask();
         _cluster.Settle();
         Assert.False(read.IsCompleted);
 
@@ -68,7 +55,7 @@ public sealed class WritePhaseTests
 
     private static InternalRaftRequest Put() => new() { Put = new PutRequest { Key = ByteString.CopyFromUtf8("k") } };
 
-    private sealed class Call : IQueuedCall, IProposalCallback
+    private sealed class Call : IQueuedCall
     {
         public OrderedDictionary<WritePhase, long> Times { get; } = [];
 
@@ -78,10 +65,6 @@ public sealed class WritePhaseTests
 
         public bool IsCancelled { get; set; }
 
-        public object? Outcome { get; private set; }
-
         public void Reached(WritePhase phase, long timestamp) => Times[phase] = timestamp;
-
-        public void Done(object? response, Exception? error) => Outcome = response ?? error;
     }
 }

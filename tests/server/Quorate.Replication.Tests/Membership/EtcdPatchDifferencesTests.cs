@@ -1,5 +1,4 @@
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
 
 namespace Quorate.Replication.Tests.Membership;
 

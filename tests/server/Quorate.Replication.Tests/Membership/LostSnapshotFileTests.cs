@@ -1,7 +1,7 @@
 using Quorate.Mvcc.Backing;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
+using Quorate.Replication.Starting;
 using Quorate.Server.Replication;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
@@ -60,7 +60,7 @@ public sealed class LostSnapshotFileTests
     [InlineData(null, false)]
     [InlineData(ConfChangeType.UpdateNode, false)]
     [InlineData(ConfChangeType.AddNode, true)]
-    public void A_member_without_its_snap_file_trusts_a_learner_promotion_in_its_database_only_if_the_WAL_has_it_too(
+    internal void A_member_without_its_snap_file_trusts_a_learner_promotion_in_its_database_only_if_the_WAL_has_it_too(
         ConfChangeType? later, bool isTrusted)
     {
         Dictionary<ulong, ClusterMember> members =

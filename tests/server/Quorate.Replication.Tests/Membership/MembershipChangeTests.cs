@@ -1,7 +1,8 @@
 using Quorate.Protocol;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Raft.Messages;
+using Quorate.Replication.Membership;
 using Quorate.Simulation.Disks;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Replication.Tests.Membership;
 
@@ -46,11 +47,6 @@ public sealed class MembershipChangeTests
 
         Assert.Equal(3, listed.FirstOrDefault());
     }
-
-    /// <summary>The defaults exist for released programs. One that the fake inherited would hide a feature from tests.</summary>
-    [Fact]
-    public void The_virtual_transport_inherits_no_default() => Assert.DoesNotContain(
-        typeof(VirtualMember).GetInterfaceMap(typeof(IPeerTransport)).TargetMethods, each => each.DeclaringType!.IsInterface);
 
     [Fact]
     public void A_member_joins_a_single_member_cluster()
@@ -181,7 +177,7 @@ public sealed class MembershipChangeTests
         followers[1].Forget();
 
         followers[0].Start();
-        followers[0].Running.ReportRemoved();
+        followers[0].Running.ReportRemoved(reporter: 0);
         cluster.Until(() => followers[0].Running.Stopped.IsCompleted);
         Assert.True(followers[0].Running.WasRemoved);
     }
@@ -210,14 +206,14 @@ public sealed class MembershipChangeTests
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(s_untilHealthy);
-        Server.Replication.Member leader = cluster.Leader.Running;
-        Server.Replication.Member leaving = cluster.Machines.First(machine => !machine.Running.IsLeader).Running;
+        Member leader = cluster.Leader.Running;
+        Member leaving = cluster.Machines.First(machine => !machine.Running.IsLeader).Running;
         ulong committed = leader.CommittedIndex;
         cluster.Loses = message => message.To == leaving.Id && message.Commit > committed;
 
         Task removal = leaving.RemoveMemberAsync(leaving.Id, CancellationToken.None);
         cluster.Until(() => leader.IsRemoved(leaving.Id));
-        leaving.ReportRemoved();
+        leaving.ReportRemoved(reporter: 0);
         cluster.Until(() => removal.IsCompleted);
 
         Assert.Null(removal.Exception);
@@ -230,7 +226,7 @@ public sealed class MembershipChangeTests
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         cluster.RunFor(s_untilHealthy);
         VirtualMember leaving = cluster.Machines.First(machine => !machine.Running.IsLeader);
-        cluster.Loses = message => message.Type == Raft.MessageType.Prop;
+        cluster.Loses = message => message.Type == MessageType.Prop;
 
         Task removal = leaving.Running.RemoveMemberAsync(leaving.Running.Id, CancellationToken.None);
         cluster.RunFor(TimeSpan.FromSeconds(1));
@@ -246,7 +242,7 @@ public sealed class MembershipChangeTests
         cluster[0].Adjust = options => options with { StrictReconfigCheck = false };
         cluster.Machines.ForEach(machine => machine.Start());
         cluster.RunFor(s_untilHealthy);
-        Server.Replication.Member failed = cluster[0].Running;
+        Member failed = cluster[0].Running;
         cluster[1].ImitatesGo = true;
         cluster[1].ReportedMember = member => member.Id == failed.Id ? member with { Id = 1 } : member;
 
@@ -266,7 +262,7 @@ public sealed class MembershipChangeTests
         cluster.RunFor(s_untilHealthy);
         VirtualMember leaving = cluster.Machines.First(machine => machine.Running.IsLeader == removesLeader);
         VirtualMember staying = cluster.Machines.First(machine => machine != leaving);
-        cluster.Loses = message => message.Type == Raft.MessageType.TimeoutNow;
+        cluster.Loses = message => message.Type == MessageType.TimeoutNow;
         _ = leaving.Running.RemoveMemberAsync(leaving.Running.Id, CancellationToken.None);
         cluster.Until(() => staying.Running.Cluster.Removed.Count == 1);
 

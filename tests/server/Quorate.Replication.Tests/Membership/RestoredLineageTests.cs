@@ -3,8 +3,6 @@ using Quorate.Mvcc.Backing;
 using Quorate.Protocol.KeyValues;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;

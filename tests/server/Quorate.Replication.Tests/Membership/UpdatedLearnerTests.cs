@@ -1,10 +1,8 @@
 using Quorate.Mvcc.Backing;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 using Quorate.Storage.Schema;
 
 namespace Quorate.Replication.Tests.Membership;

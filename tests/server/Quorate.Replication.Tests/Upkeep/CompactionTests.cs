@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Time.Testing;
+using Quorate.Diagnostics.Logging;
 using Quorate.Protocol;
-using Quorate.Server.Logging;
-using Quorate.Server.Operations.Compaction;
+using Quorate.Replication.Background.Compaction;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Files;
 

@@ -1,6 +1,6 @@
 using Google.Protobuf;
 using Quorate.Protocol;
-using Quorate.Server.Operations.Corruption;
+using Quorate.Replication.Background;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Upkeep;

@@ -1,4 +1,4 @@
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Health;
 using Quorate.Replication.Tests.Members;
 

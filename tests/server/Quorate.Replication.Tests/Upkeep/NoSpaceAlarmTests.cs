@@ -1,6 +1,5 @@
 using Google.Protobuf;
 using Quorate.Protocol;
-using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Files;
 
@@ -19,7 +18,7 @@ public sealed class NoSpaceAlarmTests
 
     private VirtualMember First => _cluster[0];
 
-    private ConcernKind[] Concerns => [.. ((IMember)First.Running).Verdict.Concerns.Select(concern => concern.Kind)];
+    private ConcernKind[] Concerns => [.. First.Running.Verdict.Concerns.Select(concern => concern.Kind)];
 
     [Theory]
     [InlineData(Quota, long.MaxValue, false)]

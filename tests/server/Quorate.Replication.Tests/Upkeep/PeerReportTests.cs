@@ -1,4 +1,4 @@
-using Quorate.Server.Replication;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Replication.Tests.Upkeep;
 
@@ -27,12 +27,12 @@ public sealed class PeerReportTests
     public void A_connected_voter_does_not_count_while_it_applies_nothing()
     {
         VirtualMember stalled = Follower;
-        _cluster.Loses = message => message.To == stalled.Running.Id && message.Type == Raft.MessageType.App;
+        _cluster.Loses = message => message.To == stalled.Running.Id && message.Type == MessageType.App;
         _cluster.Put(_cluster.Leader, "k", "v");
         AssertAllSay(_cluster.Machines, "0 member_down");
 
         // A client must not take it for dead, and remove it before it has a successor.
-        Assert.All(((IMember)_cluster.Leader.Running).Report.Contacts, contact => Assert.True(contact.IsConnected));
+        Assert.All(_cluster.Leader.Running.Report.Contacts, contact => Assert.True(contact.IsConnected));
 
         _cluster.Loses = null;
         AssertAllSay(_cluster.Machines, "1");
@@ -52,7 +52,7 @@ public sealed class PeerReportTests
     {
         VirtualMember starting = Follower;
         starting.Stop();
-        _cluster.Loses = message => message.Type == Raft.MessageType.Prop;
+        _cluster.Loses = message => message.Type == MessageType.Prop;
         starting.Start();
 
         AssertAllSay(_cluster.Machines.Except([starting]), "0 member_down");
@@ -62,7 +62,7 @@ public sealed class PeerReportTests
     private void AssertAllSay(IEnumerable<VirtualMember> machines, string expected)
     {
         _cluster.RunFor(s_twoRounds);
-        Assert.All(machines.Select(machine => ((IMember)machine.Running).Verdict), verdict => Assert.Equal(expected,
+        Assert.All(machines.Select(machine => machine.Running.Verdict), verdict => Assert.Equal(expected,
             string.Join(' ', verdict.Concerns.Select(concern => concern.KindName).Prepend($"{verdict.FailureTolerance}"))));
     }
 }

@@ -1,8 +1,7 @@
 using Google.Protobuf;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
-using Quorate.Raft;
-using Quorate.Server.Replication;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Replication.Tests.Upkeep;
 
@@ -178,7 +177,7 @@ public sealed class ProgressVerdictTests
     private static void Hang(string hung, IEnumerable<VirtualMember> machines) =>
         machines.ToList().ForEach(machine => machine.MayRun = loop => loop != hung);
 
-    private static ClusterVerdict VerdictOf(VirtualMember machine) => ((IMember)machine.Running).Verdict;
+    private static ClusterVerdict VerdictOf(VirtualMember machine) => machine.Running.Verdict;
 
     private static string StallsOf(VirtualMember machine) =>
         string.Join(", ", machine.Running.Stalls.Select(stall => stall.Task + (stall.NeedsRestart ? " (restart)" : "")));

@@ -1,4 +1,4 @@
-using Quorate.Server.Replication;
+using Quorate.Raft.Messages;
 
 namespace Quorate.Replication.Tests.Upkeep;
 
@@ -115,7 +115,7 @@ public sealed class SlownessTests
     {
         VirtualMember starting = Followers[0];
         starting.Stop();
-        _cluster.Loses = message => message.Type == Raft.MessageType.Prop;
+        _cluster.Loses = message => message.Type == MessageType.Prop;
         starting.Start();
         Run(0.5);
         Write(starting, 5, () => Run(0.4));
@@ -192,7 +192,7 @@ public sealed class SlownessTests
         machine.MayRun = null;
     }
 
-    private string[] ConcernsOf(VirtualMember machine) => [.. ((IMember)machine.Running).Verdict.Concerns
+    private string[] ConcernsOf(VirtualMember machine) => [.. machine.Running.Verdict.Concerns
         .Select(each => $"{each.KindName} {_cluster.Find(each.MemberId)?.Name}: {each.Text.Split(". ")[0]}").Order()];
 
     private void AssertAfter(double seconds, params string[] expected)
@@ -201,7 +201,7 @@ public sealed class SlownessTests
         foreach (VirtualMember machine in _cluster.Machines)
         {
             Assert.Equal(expected, ConcernsOf(machine));
-            ClusterVerdict verdict = ((IMember)machine.Running).Verdict;
+            ClusterVerdict verdict = machine.Running.Verdict;
             Assert.Equal((1, false), (verdict.FailureTolerance, verdict.Concerns.Any(each => each.IsFault)));
         }
     }

@@ -3,7 +3,7 @@ using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
 using Quorate.Protocol.Elections;
 using Quorate.Protocol.Locks;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;

@@ -1,7 +1,6 @@
 using System.Net;
 using System.Net.WebSockets;
-using Quorate.Server.Api;
-using Quorate.Server.Hosting;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Hosting.Settings;
 using Quorate.Server.Tests.Security;
 

@@ -1,6 +1,6 @@
+using Quorate.Replication;
 using Quorate.Server.Peers;
-using Quorate.Server.Replication;
-using RunningMember = Quorate.Server.Replication.Member;
+using RunningMember = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Tests.Api;
 

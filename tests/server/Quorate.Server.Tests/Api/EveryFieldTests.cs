@@ -11,10 +11,10 @@ using Quorate.Mvcc.Reading;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
-using Quorate.Server.Api;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Gateway;
 using Quorate.Server.Api.Services;
-using Quorate.Server.Replication;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Tests.Api;
 
@@ -27,7 +27,7 @@ public sealed class EveryFieldTests
     private static readonly ByteString s_key = ByteString.CopyFromUtf8("key");
     private static readonly PutRequest s_put = new() { Key = s_key, Value = ByteString.CopyFromUtf8("value"), Lease = 77 };
 
-    private readonly IMember _member;
+    private readonly Member _member;
 
     public EveryFieldTests()
     {

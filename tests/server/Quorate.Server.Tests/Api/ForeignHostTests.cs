@@ -6,8 +6,9 @@ using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
 using Quorate.Protocol;
+using Quorate.Replication;
 using Quorate.Server.Api;
-using Quorate.Server.Operations;
+using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 

@@ -1,7 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using Quorate.Protocol;
-using Quorate.Server.Api;
+using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 

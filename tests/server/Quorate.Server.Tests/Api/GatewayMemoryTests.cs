@@ -6,7 +6,7 @@ using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Fairness;
 using Quorate.Protocol;
-using Quorate.Server.Api;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Gateway;
 
 namespace Quorate.Server.Tests.Api;

@@ -3,7 +3,6 @@ using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.Wire;
-using Quorate.Server.Api;
 using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;

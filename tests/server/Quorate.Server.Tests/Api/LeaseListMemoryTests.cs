@@ -3,7 +3,7 @@ using Google.Protobuf;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Fairness;
 using Quorate.Protocol;
-using Quorate.Server.Api;
+using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Tests.Api;
 

@@ -4,7 +4,6 @@ using Quorate.Protocol;
 using Quorate.Protocol.Elections;
 using Quorate.Protocol.Health;
 using Quorate.Protocol.Locks;
-using Quorate.Server.Api;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Services;
 using static Quorate.Server.Tests.Api.Calls;

@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Server.Api.Calls;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Tests.Api;
 
@@ -51,7 +52,7 @@ public sealed class StallTests
             ElectionTimeout = TimeSpan.FromMilliseconds(100),
         });
         using var released = new ManualResetEventSlim();
-        ((Server.Replication.Member)server.Member).Applier.Call(released.Wait);
+        ((Member)server.Member).Applier.Call(released.Wait);
         try
         {
             (int status, string body) = await WaitForStatusAsync(server, "/livez", 503);
@@ -121,7 +122,7 @@ public sealed class StallTests
             (await new Maintenance.MaintenanceClient(server.Channel).StatusAsync(new(), cancellationToken: token)).Errors);
         if (stops)
         {
-            await ((Server.Replication.Member)server.Member).StopAsync();
+            await ((Member)server.Member).StopAsync();
             await Assert.ThrowsAsync<RpcException>(() => waiting);
             return;
         }

@@ -2,23 +2,25 @@ using System.Net;
 using System.Net.Sockets;
 using Grpc.Net.Client;
 using Microsoft.AspNetCore.Builder;
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
 using Quorate.Protocol;
+using Quorate.Protocol.Transport;
+using Quorate.Replication;
+using Quorate.Replication.Running;
 using Quorate.Server.Api;
-using Quorate.Server.Hosting;
-using Quorate.Server.Logging;
-using Quorate.Server.Operations;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Peers;
-using Quorate.Server.Replication;
-using RunningMember = Quorate.Server.Replication.Member;
+using Member = Quorate.Replication.Running.Member;
+using RunningMember = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Tests.Api;
 
 /// <summary>A single-member cluster that serves its API with the product's listener, on a <see cref="LocalSocket"/>.</summary>
-public sealed class TestServer : IAsyncDisposable
+internal sealed class TestServer : IAsyncDisposable
 {
     private readonly string _directory;
     private readonly WebApplication _application;
@@ -60,7 +62,7 @@ public sealed class TestServer : IAsyncDisposable
 
     public ServiceContext Context { get; private set; } = null!;
 
-    public IMember Member => _member;
+    public Member Member => _member;
 
     public MemberMetrics Metrics => _member.Options.Metrics;
 

@@ -2,7 +2,6 @@ using Grpc.Core;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
-using Quorate.Server.Api;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Services;
 

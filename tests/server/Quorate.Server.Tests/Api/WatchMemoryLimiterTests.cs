@@ -4,7 +4,6 @@ using Grpc.Net.Client;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
-using Quorate.Server.Api;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Services;
 using static Quorate.Server.Tests.Api.Calls;

@@ -1,6 +1,7 @@
+using Quorate.Diagnostics.Logging;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Network;
-using Quorate.Server.Logging;
+using Quorate.Server.Hosting.Settings;
 
 namespace Quorate.Server.Tests.Hosting;
 

@@ -1,6 +1,8 @@
+using Quorate.Diagnostics.Logging;
+using Quorate.Diagnostics.Settings;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Flags;
-using Quorate.Server.Logging;
+using Quorate.Server.Hosting.Settings;
 
 namespace Quorate.Server.Tests.Hosting;
 

@@ -1,6 +1,7 @@
+using Quorate.Diagnostics.Logging;
 using Quorate.Server.Hosting;
+using Quorate.Server.Hosting.Settings;
 using Quorate.Server.Hosting.Startup;
-using Quorate.Server.Logging;
 
 namespace Quorate.Server.Tests.Hosting;
 
@@ -42,7 +43,8 @@ public sealed class DataDirectoryTests : IDisposable
             ["advertise-client-urls"] = "http://127.0.0.1:0",
         });
 
-        StartException error = await Assert.ThrowsAsync<StartException>(() => EtcdServer.StartAsync(options, EtcdLog.Default));
+        StartException error = await Assert.ThrowsAsync<StartException>(() =>
+            new EtcdServerStarter(options, EtcdLog.Default).RunAsync(default));
 
         Assert.Contains($"ETCD_DATA_DIR to {data};", error.Message, StringComparison.Ordinal);
         Assert.False(Directory.Exists(Path.Join(path, "member")));

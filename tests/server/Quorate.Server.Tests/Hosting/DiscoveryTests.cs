@@ -1,8 +1,8 @@
 using Quorate.Client;
-using Quorate.Server.Hosting;
+using Quorate.Protocol.Transport.NameResolution;
 using Quorate.Server.Hosting.Discovery;
+using Quorate.Server.Hosting.Settings;
 using Quorate.Server.Tests.Security;
-using Quorate.Transport.NameResolution;
 
 namespace Quorate.Server.Tests.Hosting;
 

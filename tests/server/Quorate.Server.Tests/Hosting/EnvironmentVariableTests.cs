@@ -1,5 +1,7 @@
+using Quorate.Diagnostics.Logging;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Hosting.Settings;
 
 namespace Quorate.Server.Tests.Hosting;
 

@@ -1,8 +1,7 @@
-using Quorate.Server.Api;
-using Quorate.Server.Hosting;
+using Quorate.Diagnostics.Logging;
+using Quorate.Replication;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Hosting.Settings;
-using Quorate.Server.Logging;
-using Quorate.Server.Replication;
 
 namespace Quorate.Server.Tests.Hosting;
 

@@ -1,5 +1,8 @@
+using Quorate.Diagnostics.Settings;
 using Quorate.Server.Hosting;
+using Quorate.Server.Hosting.Configuration;
 using Quorate.Server.Hosting.Flags;
+using Quorate.Server.Hosting.Settings;
 
 namespace Quorate.Server.Tests.Hosting;
 

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Time.Testing;
-using Quorate.Server.Hosting;
+using Quorate.Diagnostics.Urls;
 using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Hosting;

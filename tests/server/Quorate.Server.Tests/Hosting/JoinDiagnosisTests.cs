@@ -2,6 +2,7 @@ using Quorate.Replication.Joining;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Hosting.Network;
+using Quorate.Server.Hosting.Settings;
 using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Hosting;
@@ -60,8 +61,8 @@ public sealed class JoinDiagnosisTests : IDisposable
         ];
         var log = new RecordedLog();
         using var stop = new CancellationTokenSource(TimeSpan.FromMinutes(2));
-        Task joining = EtcdServer.StartAsync(EtcdOptions.FromCommandLine(flags, new Dictionary<string, string>()), log.Log,
-            stop.Token);
+        Task joining = new EtcdServerStarter(EtcdOptions.FromCommandLine(flags, new Dictionary<string, string>()), log.Log)
+            .RunAsync(stop.Token);
 
         await log.LineAsync("waiting for an operator, because TLS with the peer URLs of the voters fails", cause);
         await stop.CancelAsync();

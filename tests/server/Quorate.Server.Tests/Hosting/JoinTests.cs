@@ -5,6 +5,8 @@ using Grpc.Core;
 using Grpc.Net.Client;
 using Quorate.Client;
 using Quorate.Protocol;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.NameResolution;
 using Quorate.Replication.Joining;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Joining;
@@ -13,7 +15,6 @@ using Quorate.Server.Hosting.Settings;
 using Quorate.Server.Replication;
 using Quorate.Server.Tests.Security;
 using Quorate.Storage.Files;
-using Quorate.Transport.NameResolution;
 
 namespace Quorate.Server.Tests.Hosting;
 
@@ -464,7 +465,7 @@ public sealed class JoinTests : IDisposable
         EtcdServerOptions options = Embedded("joining");
         options.Join = [.. running.ClientUrls];
 
-        await using EtcdServer joined = await EtcdServer.StartAsync(options.ToFlags(), options.OpenLog(), _limit.Token);
+        await using EtcdServer joined = await new EtcdServerStarter(options.ToFlags(), options.OpenLog()).RunAsync(_limit.Token);
 
         Assert.False(joined.Member.IsLearner);
     }

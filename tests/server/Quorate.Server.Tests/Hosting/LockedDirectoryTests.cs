@@ -41,7 +41,7 @@ public sealed class LockedDirectoryTests : IDisposable
     {
         var log = new RecordedLog();
         Task<EtcdServer> starting = await Task
-            .Run<Task<EtcdServer>>(() => EtcdServer.StartAsync(Options.ToFlags(), log.Log, cancellation), cancellation)
+            .Run<Task<EtcdServer>>(() => new EtcdServerStarter(Options.ToFlags(), log.Log).RunAsync(cancellation), cancellation)
             .WaitAsync(s_limit, cancellation);
         await log.LineAsync("waiting for the database, which another member or tool has locked");
         return starting;

@@ -1,6 +1,5 @@
 using System.Globalization;
 using System.Text;
-using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Flags;
 
 namespace Quorate.Server.Tests.Hosting;

@@ -1,8 +1,8 @@
 using System.Reflection;
-using Quorate.Server.Hosting;
+using Quorate.Diagnostics.Settings;
+using Quorate.Replication.Background.Compaction;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Hosting.Settings;
-using Quorate.Server.Operations.Compaction;
 using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Hosting;

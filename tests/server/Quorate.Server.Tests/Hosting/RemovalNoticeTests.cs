@@ -3,10 +3,11 @@ using System.Net.Sockets;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Quorate.Protocol;
+using Quorate.Replication.Membership;
 using Quorate.Server.Hosting;
-using Quorate.Server.Membership;
 using Quorate.Server.Peers;
 using static Quorate.Server.Tests.Api.Calls;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Tests.Hosting;
 
@@ -55,7 +56,7 @@ public sealed class RemovalNoticeTests : IDisposable
         using GrpcChannel channel = GrpcChannel.ForAddress(server.ClientUrls[0]);
         IAsyncStreamReader<WatchResponse> watch = await WatchAsync(channel);
 
-        ((Replication.Member)server.Member).Retire([new ClusterMember(9, [$"http://{absent.LocalEndPoint}"], "b", [], false)]);
+        ((Member)server.Member).Retire([new ClusterMember(9, [$"http://{absent.LocalEndPoint}"], "b", [], false)]);
 
         await Assert.ThrowsAsync<RpcException>(() => watch.MoveNext());
         await Eventually.HoldsAsync(async () =>

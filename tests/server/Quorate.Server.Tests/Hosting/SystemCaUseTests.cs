@@ -1,5 +1,5 @@
-using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Network;
+using Quorate.Server.Hosting.Settings;
 
 namespace Quorate.Server.Tests.Hosting;
 

@@ -1,5 +1,6 @@
+using Quorate.Diagnostics.Logging;
 using Quorate.Server.Hosting;
-using Quorate.Server.Logging;
+using Quorate.Server.Hosting.Settings;
 
 namespace Quorate.Server.Tests.Hosting;
 

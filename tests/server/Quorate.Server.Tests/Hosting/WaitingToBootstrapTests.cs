@@ -2,6 +2,7 @@ using System.Net;
 using Quorate.Client;
 using Quorate.Protocol;
 using Quorate.Server.Hosting;
+using Quorate.Server.Hosting.Settings;
 using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Hosting;
@@ -57,10 +58,10 @@ public sealed class WaitingToBootstrapTests : IDisposable
     private static string ClientUrl(Place place) => $"http://{place.Address}:{place.ClientPort}";
 
     private Task<EtcdServer> StartAsync(string name, Place place, RecordedLog log, params string[] flags) =>
-        EtcdServer.StartAsync(EtcdOptions.FromCommandLine(
+        new EtcdServerStarter(EtcdOptions.FromCommandLine(
         [
             $"--name={name}", $"--data-dir={Path.Combine(_directory, name)}", "--unsafe-no-fsync",
             $"--listen-client-urls={ClientUrl(place)}", $"--advertise-client-urls={ClientUrl(place)}",
             $"--listen-peer-urls={PeerUrl(place)}", $"--initial-advertise-peer-urls={PeerUrl(place)}", .. flags,
-        ], new Dictionary<string, string>()), log.Log, TestContext.Current.CancellationToken);
+        ], new Dictionary<string, string>()), log.Log).RunAsync(TestContext.Current.CancellationToken);
 }

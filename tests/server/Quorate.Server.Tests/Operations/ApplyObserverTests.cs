@@ -2,8 +2,8 @@ using System.Buffers;
 using System.Diagnostics;
 using Google.Protobuf;
 using Quorate.Protocol;
-using Quorate.Server.Operations;
-using Quorate.Server.Replication;
+using Quorate.Replication;
+using Quorate.Replication.Applying;
 
 namespace Quorate.Server.Tests.Operations;
 

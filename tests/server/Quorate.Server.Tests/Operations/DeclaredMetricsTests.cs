@@ -1,8 +1,8 @@
 using System.Reflection;
 using System.Reflection.Emit;
 using System.Runtime.CompilerServices;
-using Quorate.Server.Operations;
-using Quorate.Server.Operations.Metrics;
+using Quorate.Diagnostics.Metrics;
+using Quorate.Replication;
 
 namespace Quorate.Server.Tests.Operations;
 

@@ -4,7 +4,6 @@ using System.Runtime.InteropServices;
 using System.Text;
 using Microsoft.Win32.SafeHandles;
 using Quorate.Diagnostics.Logging;
-using Quorate.Server.Logging;
 
 namespace Quorate.Server.Tests.Operations;
 

@@ -2,7 +2,6 @@ using System.IO.Compression;
 using System.Text;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Diagnostics.Logging;
-using Quorate.Server.Logging;
 
 namespace Quorate.Server.Tests.Operations;
 

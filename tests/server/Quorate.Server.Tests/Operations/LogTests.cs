@@ -1,5 +1,4 @@
 using Quorate.Diagnostics.Logging;
-using Quorate.Server.Logging;
 
 namespace Quorate.Server.Tests.Operations;
 

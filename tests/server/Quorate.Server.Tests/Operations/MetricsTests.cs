@@ -2,9 +2,8 @@ using System.Globalization;
 using System.Text.RegularExpressions;
 using Google.Protobuf;
 using Quorate.Diagnostics.Metrics;
+using Quorate.Diagnostics.Text;
 using Quorate.Protocol;
-using Quorate.Server.Operations;
-using Quorate.Server.Operations.Metrics;
 using Quorate.Server.Tests.Api;
 
 namespace Quorate.Server.Tests.Operations;

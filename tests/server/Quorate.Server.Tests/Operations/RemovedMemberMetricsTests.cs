@@ -1,4 +1,5 @@
-using Quorate.Server.Operations;
+using Quorate.Replication;
+using Quorate.Replication.Running;
 
 namespace Quorate.Server.Tests.Operations;
 

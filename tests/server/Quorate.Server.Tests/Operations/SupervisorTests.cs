@@ -1,9 +1,9 @@
 using System.Buffers;
 using System.Text;
 using Microsoft.Extensions.Time.Testing;
+using Quorate.Diagnostics.Metrics;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Server.Hosting;
-using Quorate.Server.Operations.Metrics;
 
 namespace Quorate.Server.Tests.Operations;
 

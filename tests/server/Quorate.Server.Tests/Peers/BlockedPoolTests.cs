@@ -1,8 +1,9 @@
 using Google.Protobuf;
 using Quorate.Protocol;
 using Quorate.Server.Hosting;
+using Quorate.Server.Hosting.Settings;
 using Quorate.Server.Tests.Security;
-using Member = Quorate.Server.Replication.Member;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Tests.Peers;
 
@@ -80,7 +81,7 @@ public sealed class BlockedPoolTests : IDisposable
             $"--initial-advertise-peer-urls={urls[index]}", "--peer-auto-tls", "--unsafe-no-fsync",
             $"--initial-cluster={string.Join(',', urls.Select((url, number) => $"m{number}={url}"))}",
         ];
-        return EtcdServer.StartAsync(EtcdOptions.FromCommandLine(flags, new Dictionary<string, string>()), log.Log,
-            TestContext.Current.CancellationToken);
+        return new EtcdServerStarter(EtcdOptions.FromCommandLine(flags, new Dictionary<string, string>()), log.Log)
+            .RunAsync(TestContext.Current.CancellationToken);
     }
 }

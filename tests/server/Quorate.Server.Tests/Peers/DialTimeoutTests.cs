@@ -1,9 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
-using Quorate.Server.Hosting;
+using Quorate.Http.Tls;
 using Quorate.Server.Hosting.Network;
+using Quorate.Server.Hosting.Settings;
 using Quorate.Server.Peers;
-using Quorate.Server.Security;
 using Quorate.Server.Tests.Security;
 
 namespace Quorate.Server.Tests.Peers;

@@ -3,10 +3,9 @@ using System.Net.Sockets;
 using Google.Protobuf;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
-using Quorate.Raft;
-using Quorate.Server.Membership;
+using Quorate.Raft.Messages;
+using Quorate.Replication.Membership;
 using Quorate.Server.Peers;
-using Quorate.Server.Replication;
 using Quorate.Server.Tests.Api;
 
 namespace Quorate.Server.Tests.Peers;
@@ -53,7 +52,7 @@ public sealed class FailedTransferTests
         string[] urls = [$"http://{receiver.LocalEndpoint}"];
         var handler = new SocketsHttpHandler { UseProxy = false, Expect100ContinueTimeout = TimeSpan.Zero };
         var transport = new PeerTransport(handler, TimeProvider.System);
-        transport.Start((IPeerHandler)server.Member);
+        transport.Start(server.Member);
         if (isSnapshot)
         {
             transport.AddRemote(7, urls);

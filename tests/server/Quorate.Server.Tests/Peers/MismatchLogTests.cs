@@ -1,9 +1,9 @@
 using System.Net;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Http;
+using Quorate.Protocol.Transport;
 using Quorate.Server.Peers;
 using Quorate.Server.Tests.Security;
-using Quorate.Transport;
 
 namespace Quorate.Server.Tests.Peers;
 

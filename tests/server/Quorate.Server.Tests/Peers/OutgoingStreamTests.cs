@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
-using Quorate.Raft;
-using Quorate.Server.Operations;
+using Quorate.Raft.Messages;
+using Quorate.Replication;
 using Quorate.Server.Peers;
 
 namespace Quorate.Server.Tests.Peers;

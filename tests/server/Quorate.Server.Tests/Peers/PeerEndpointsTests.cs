@@ -2,9 +2,9 @@ using System.IO.Pipelines;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
 using Quorate.Protocol;
+using Quorate.Replication.Peers;
 using Quorate.Server.Peers;
-using Quorate.Server.Replication;
-using Member = Quorate.Server.Replication.Member;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Tests.Peers;
 

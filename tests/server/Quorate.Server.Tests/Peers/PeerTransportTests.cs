@@ -1,7 +1,8 @@
 using Microsoft.AspNetCore.Http;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
+using Quorate.Replication.Peers;
+using Quorate.Replication.Running;
 using Quorate.Server.Peers;
-using Quorate.Server.Replication;
 
 namespace Quorate.Server.Tests.Peers;
 

@@ -11,7 +11,6 @@ using Quorate.Mvcc.Leasing;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 using Quorate.Server.Peers;
-using Quorate.Server.Replication;
 using Quorate.Server.Tests.Api;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Bolt;
@@ -55,7 +54,7 @@ public sealed class PreCopyTests
         receiver.Run(ReceiveAsync);
         await receiver.StartAsync();
         var transport = new PeerTransport(new SocketsHttpHandler { UseProxy = false }, new FakeTimeProvider());
-        transport.Start((IPeerHandler)server.Member);
+        transport.Start(server.Member);
         transport.AddRemote(7, [.. receiver.Urls]);
 
         await Eventually.HoldsAsync(() => transport.PrepareSnapshot(7));

@@ -1,7 +1,7 @@
 using System.Text;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Time.Testing;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Server.Peers;
 
 namespace Quorate.Server.Tests.Peers;

@@ -1,5 +1,5 @@
 using Microsoft.AspNetCore.Http;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Server.Peers;
 
 namespace Quorate.Server.Tests.Peers;

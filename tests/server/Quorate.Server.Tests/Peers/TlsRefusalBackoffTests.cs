@@ -1,7 +1,7 @@
 using System.Net.Sockets;
 using Microsoft.Extensions.Time.Testing;
+using Quorate.Protocol.Transport.Tls;
 using Quorate.Server.Peers;
-using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Tests.Peers;
 

@@ -5,7 +5,6 @@ using Microsoft.Extensions.Time.Testing;
 using Quorate.Diagnostics.Logging;
 using Quorate.Fairness;
 using Quorate.Server.Hosting;
-using Quorate.Server.Logging;
 using Quorate.Server.Recording;
 
 namespace Quorate.Server.Tests.Recording;

@@ -2,11 +2,11 @@ using System.Buffers.Text;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
-using Quorate.Auth;
+using Quorate.Auth.Errors;
 using Quorate.Auth.Tokens;
+using Quorate.Http.Tls;
+using Quorate.Protocol.Transport.Issuing;
 using Quorate.Server.Hosting.Certificates;
-using Quorate.Server.Security;
-using Quorate.Transport.Issuing;
 
 namespace Quorate.Server.Tests.Security;
 

@@ -1,7 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Http.Tls;
-using Quorate.Transport.Issuing;
+using Quorate.Protocol.Transport.Issuing;
 
 namespace Quorate.Server.Tests.Security;
 

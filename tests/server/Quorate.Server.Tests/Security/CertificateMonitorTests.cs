@@ -1,5 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
-using Quorate.Transport.Issuing;
+using Quorate.Protocol.Transport.Issuing;
 
 namespace Quorate.Server.Tests.Security;
 

@@ -1,11 +1,14 @@
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Client;
+using Quorate.Diagnostics.Logging;
+using Quorate.Http.Tls;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Issuing;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Network;
+using Quorate.Server.Hosting.Settings;
 using Quorate.Server.Replication;
-using Quorate.Server.Security;
-using Quorate.Transport.Issuing;
 
 namespace Quorate.Server.Tests.Security;
 

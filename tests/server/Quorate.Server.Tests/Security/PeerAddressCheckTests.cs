@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
 using Quorate.Http.Tls;
-using Quorate.Transport.NameResolution;
+using Quorate.Protocol.Transport.NameResolution;
 
 namespace Quorate.Server.Tests.Security;
 

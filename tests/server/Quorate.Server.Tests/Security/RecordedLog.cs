@@ -1,6 +1,5 @@
 using System.Text;
 using Quorate.Diagnostics.Logging;
-using Quorate.Server.Logging;
 
 namespace Quorate.Server.Tests.Security;
 

@@ -4,9 +4,10 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
+using Quorate.Protocol.Transport.Tls;
+using Quorate.Replication.Running;
 using Quorate.Server.Hosting;
-using Quorate.Server.Replication;
-using Quorate.Transport.Tls;
+using Quorate.Server.Hosting.Settings;
 
 namespace Quorate.Server.Tests.Security;
 
@@ -24,7 +25,7 @@ internal sealed class RunningServer : IAsyncDisposable
         Log = log;
     }
 
-    public IMember Member => _server.Member;
+    public Member Member => _server.Member;
 
     public Place At { get; }
 
@@ -42,8 +43,8 @@ internal sealed class RunningServer : IAsyncDisposable
             $"--listen-peer-urls={peer}", $"--initial-advertise-peer-urls={peer}", "--unsafe-no-fsync", .. flags,
         ];
         var options = EtcdOptions.FromCommandLine(given, new Dictionary<string, string>());
-        return new RunningServer(await EtcdServer.StartAsync(options, log.Log, TestContext.Current.CancellationToken), place,
-            log);
+        return new RunningServer(await new EtcdServerStarter(options, log.Log).RunAsync(TestContext.Current.CancellationToken),
+            place, log);
     }
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();

@@ -1,7 +1,7 @@
 namespace Quorate.Simulation.Histories.Coordination;
 
 /// <summary>A call has failed or was cancelled. It may have taken effect.</summary>
-public sealed class CallFailedException(Exception cause) : Exception(cause.Message, cause)
+internal sealed class CallFailedException(Exception cause) : Exception(cause.Message, cause)
 {
     /// <summary>Whether the member is known to have finished the call while nothing kept it from writing.</summary>
     public bool CouldCleanUp { get; init; }

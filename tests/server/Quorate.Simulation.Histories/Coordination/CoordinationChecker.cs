@@ -8,7 +8,7 @@ namespace Quorate.Simulation.Histories.Coordination;
 /// </summary>
 /// <param name="changes">All changes of the store while the clients ran.</param>
 /// <param name="compacted">The highest revision that may have been compacted. Observers may skip what lies before it.</param>
-public sealed class CoordinationChecker(CoordinationHistory history, IEnumerable<StoredChange> changes, long compacted)
+internal sealed class CoordinationChecker(CoordinationHistory history, IEnumerable<StoredChange> changes, long compacted)
 {
     private readonly StoredChange[] _changes = [.. changes.Where(history.Covers)];
     private readonly Dictionary<string, QueueReplay> _queues = [];

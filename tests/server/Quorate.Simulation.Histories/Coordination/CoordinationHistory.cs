@@ -4,7 +4,7 @@ namespace Quorate.Simulation.Histories.Coordination;
 
 /// <summary>What the clients of locks, elections, leases and watches have seen. Any thread may add to it.</summary>
 /// <param name="prefix">Begins all of their keys, and ends with a slash.</param>
-public sealed class CoordinationHistory(string prefix)
+internal sealed class CoordinationHistory(string prefix)
 {
     /// <summary>Begins each value that a candidate proclaims, which it does as soon as it is elected.</summary>
     public const string Proclamation = "proclamation ";

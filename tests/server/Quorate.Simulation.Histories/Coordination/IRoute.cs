@@ -6,7 +6,7 @@ namespace Quorate.Simulation.Histories.Coordination;
 /// A way to call a member: simulated, by gRPC, by JSON or through a proxy. The type of a request selects the method. Failures and
 /// cancellations throw <see cref="CallFailedException"/>.
 /// </summary>
-public interface IRoute
+internal interface IRoute
 {
     string Name { get; }
 

@@ -9,7 +9,7 @@ namespace Quorate.Simulation.Histories.Coordination;
 /// </summary>
 /// <param name="routes">Returns the current routes, of which there is at least one.</param>
 /// <param name="longestPause">The longest time for which it rests, waits before it cancels, or holds the lock.</param>
-public sealed class RandomContender(CoordinationHistory history, string name, Func<IReadOnlyList<IRoute>> routes,
+internal sealed class RandomContender(CoordinationHistory history, string name, Func<IReadOnlyList<IRoute>> routes,
     TimeProvider time, TimeSpan longestPause, Random random)
 {
     private const int MaxTtl = 5;

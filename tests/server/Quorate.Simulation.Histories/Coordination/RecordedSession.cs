@@ -6,7 +6,7 @@ using Quorate.Protocol.Locks;
 namespace Quorate.Simulation.Histories.Coordination;
 
 /// <summary>The calls of a client with one lease. It adds their results to a history.</summary>
-public sealed class RecordedSession(CoordinationHistory history, long lease)
+internal sealed class RecordedSession(CoordinationHistory history, long lease)
 {
     private volatile bool _isRevoked;
 

@@ -7,7 +7,7 @@ namespace Quorate.Simulation.Histories.Coordination;
 
 /// <summary>A client that observes an election and watches the history's prefix. It opens streams again when they end.</summary>
 /// <param name="route">Returns the route for the next stream.</param>
-public sealed class RecordedStreams(CoordinationHistory history, string election, Func<IRoute> route, TimeProvider time)
+internal sealed class RecordedStreams(CoordinationHistory history, string election, Func<IRoute> route, TimeProvider time)
 {
     private static readonly TimeSpan s_retryDelay = TimeSpan.FromMilliseconds(200);
 

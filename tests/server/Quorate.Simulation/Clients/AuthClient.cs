@@ -1,8 +1,8 @@
 using Google.Protobuf;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
-using Quorate.Server.Replication;
 using Quorate.Simulation.Cluster;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Simulation.Clients;
 
@@ -44,7 +44,7 @@ internal sealed class AuthClient(ClusterOfMachines cluster, Random random)
         }
     }
 
-    private async Task WriteAsync(IMember member)
+    private async Task WriteAsync(Member member)
     {
         PutRequest put = PutOf($"guest/{random.Next(4)}");
         var txn = new TxnRequest { Success = { new RequestOp { RequestPut = put } } };
@@ -77,7 +77,7 @@ internal sealed class AuthClient(ClusterOfMachines cluster, Random random)
     /// As root, grants a lease with a short TTL and attaches a key to it. The non-root user "guest" might lack write permission
     /// for that key.
     /// </summary>
-    private async Task<long> GrantLeaseAsync(IMember member)
+    private async Task<long> GrantLeaseAsync(Member member)
     {
         PutRequest put = PutOf($"guest/{random.Next(8)}");
         put.Lease = (1L << 40) + _writes;

@@ -1,9 +1,9 @@
 using Google.Protobuf;
 using Quorate.Mvcc;
 using Quorate.Protocol;
-using Quorate.Server.Replication;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Disks;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Simulation.Clients;
 
@@ -30,7 +30,7 @@ internal sealed class Caller(ClusterOfMachines cluster, Random random)
     };
 
     /// <summary>Returns a random member that serves clients; null if there is none.</summary>
-    public IMember? Pick()
+    public Member? Pick()
     {
         Machine[] up = [.. cluster.Machines.Where(machine => machine.IsServing)];
         return up.Length == 0 ? null : up[random.Next(up.Length)].Member;
@@ -39,7 +39,7 @@ internal sealed class Caller(ClusterOfMachines cluster, Random random)
     public Task Sleep(TimeSpan time) => Task.Delay(time, cluster.Clock);
 
     /// <summary>Proposes a request. If auth is enabled, the request is made as the given user.</summary>
-    public async Task<T> Propose<T>(IMember member, InternalRaftRequest request, string user = "root")
+    public async Task<T> Propose<T>(Member member, InternalRaftRequest request, string user = "root")
         where T : IMessage
     {
         if (member.Auth.IsEnabled)
@@ -51,7 +51,7 @@ internal sealed class Caller(ClusterOfMachines cluster, Random random)
         return (T)await member.ProposeAsync(request, limit.Token).AsTask().WaitAsync(CallTimeout, cluster.Clock);
     }
 
-    public async Task<RangeResponse> Read(IMember member, RangeRequest request)
+    public async Task<RangeResponse> Read(Member member, RangeRequest request)
     {
         if (!request.Serializable)
         {

@@ -1,8 +1,8 @@
 using Google.Protobuf;
 using Quorate.Protocol;
-using Quorate.Server.Replication;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Histories;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Simulation.Clients;
 
@@ -24,12 +24,12 @@ internal sealed class KeyClient(ClusterOfMachines cluster, int number, Random ra
         }
     }
 
-    public Task CallAsync(IMember member) => CallAsync(member, (OperationKind)random.Next(7));
+    public Task CallAsync(Member member) => CallAsync(member, (OperationKind)random.Next(7));
 
     /// <summary>Sends one put to the given member. Returns whether it succeeded.</summary>
-    public Task<bool> WriteAsync(IMember member) => CallAsync(member, OperationKind.Put);
+    public Task<bool> WriteAsync(Member member) => CallAsync(member, OperationKind.Put);
 
-    private async Task<bool> CallAsync(IMember member, OperationKind kind)
+    private async Task<bool> CallAsync(Member member, OperationKind kind)
     {
         Operation operation = Draw(member, kind);
         cluster.Operations.Add(operation);
@@ -49,7 +49,7 @@ internal sealed class KeyClient(ClusterOfMachines cluster, int number, Random ra
         }
     }
 
-    private Operation Draw(IMember member, OperationKind kind)
+    private Operation Draw(Member member, OperationKind kind)
     {
         kind = random.Next(3) == 0 ? OperationKind.Put : kind;
         string key = $"k{random.Next(cluster.Settings.Keys)}";
@@ -67,7 +67,7 @@ internal sealed class KeyClient(ClusterOfMachines cluster, int number, Random ra
         };
     }
 
-    private async Task DoAsync(IMember member, Operation operation)
+    private async Task DoAsync(Member member, Operation operation)
     {
         ByteString key = ByteString.CopyFromUtf8(operation.Key);
         switch (operation.Kind)
@@ -92,7 +92,7 @@ internal sealed class KeyClient(ClusterOfMachines cluster, int number, Random ra
         }
     }
 
-    private async Task ReadAsync(IMember member, Operation operation, ByteString key)
+    private async Task ReadAsync(Member member, Operation operation, ByteString key)
     {
         RangeResponse read = await _caller.Read(member, new RangeRequest
         {

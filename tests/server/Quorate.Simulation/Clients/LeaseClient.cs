@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Quorate.Protocol;
-using Quorate.Server.Replication;
 using Quorate.Simulation.Cluster;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Simulation.Clients;
 
@@ -35,7 +35,7 @@ internal sealed class LeaseClient(ClusterOfMachines cluster, int number, Random 
         }
     }
 
-    private async Task LiveAsync(IMember member)
+    private async Task LiveAsync(Member member)
     {
         var lease = new LeaseHistory
         {

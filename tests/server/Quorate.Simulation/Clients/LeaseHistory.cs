@@ -1,7 +1,7 @@
 namespace Quorate.Simulation.Clients;
 
 /// <summary>A client's record of one of its leases.</summary>
-public sealed class LeaseHistory
+internal sealed class LeaseHistory
 {
     public required long Id { get; init; }
 

@@ -1,4 +1,4 @@
-using Quorate.Server.Replication;
+using Quorate.Replication.Running;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Histories.Coordination;
 
@@ -16,7 +16,7 @@ internal sealed class LockClients(ClusterOfMachines cluster, Random random)
     private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(120);
 
     private readonly CoordinationHistory _history = new("locks/");
-    private readonly Dictionary<IMember, IRoute> _routes = [];
+    private readonly Dictionary<Member, IRoute> _routes = [];
     private readonly List<RecordedStreams> _observers = [];
     private readonly CancellationTokenSource _stop = new();
     private IReadOnlyList<IRoute> _lastServing = [];

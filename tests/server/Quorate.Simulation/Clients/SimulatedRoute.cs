@@ -5,13 +5,12 @@ using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.Elections;
 using Quorate.Protocol.Locks;
-using Quorate.Server.Api;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Locking;
 using Quorate.Server.Api.Services;
-using Quorate.Server.Replication;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Histories.Coordination;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Simulation.Clients;
 
@@ -24,7 +23,7 @@ internal sealed class SimulatedRoute : IRoute
     private readonly CoordinationHistory _history;
     private readonly Machine _machine;
     private readonly int _incarnation;
-    private readonly IMember _member;
+    private readonly Member _member;
     private readonly Caller _caller;
     private readonly Account _account;
     private readonly ServiceContext _services;
@@ -86,7 +85,7 @@ internal sealed class SimulatedRoute : IRoute
                 CouldCleanUp = error is RpcException { Status.Detail: "context canceled" or "etcdserver: server stopped" }
                     && _cluster.Scheduler.Now - interrupted < _member.Options.RequestTimeout / 2
                     && (_member.LeaderId != 0 || !_services.Stopping.IsCancellationRequested)
-                    && IsOpen && !((Server.Replication.Member)_member).Ending.IsCancellationRequested
+                    && IsOpen && !((Member)_member).Ending.IsCancellationRequested
                     && !_cluster.Settings.Faults.Contains(FaultKind.FullDisk),
             };
         }

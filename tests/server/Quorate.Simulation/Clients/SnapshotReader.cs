@@ -2,7 +2,7 @@ using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
-using Quorate.Server.Replication;
+using Quorate.Replication;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Bolt;

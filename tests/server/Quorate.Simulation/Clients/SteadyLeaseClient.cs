@@ -1,6 +1,6 @@
 using Quorate.Protocol;
-using Quorate.Server.Replication;
 using Quorate.Simulation.Cluster;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Simulation.Clients;
 
@@ -39,7 +39,7 @@ internal sealed class SteadyLeaseClient(ClusterOfMachines cluster, Random random
         }
     }
 
-    private async Task RenewAsync(IMember member, long id, bool isGranted)
+    private async Task RenewAsync(Member member, long id, bool isGranted)
     {
         try
         {

@@ -1,4 +1,4 @@
-using Quorate.Server.Membership;
+using Quorate.Replication.Membership;
 using Quorate.Simulation.Clients;
 using Quorate.Simulation.Histories;
 using Quorate.Simulation.Network;
@@ -8,7 +8,7 @@ using Quorate.Simulation.Time;
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>A whole cluster with its clients, which runs on one thread in virtual time.</summary>
-public sealed class ClusterOfMachines
+internal sealed class ClusterOfMachines
 {
     private readonly List<Machine> _machines = [];
     private readonly Dictionary<string, long> _seen = [];

@@ -3,7 +3,7 @@ namespace Quorate.Simulation.Cluster;
 /// <summary>
 /// The faults that the simulator injects, and the administrative operations that it performs while faults are active.
 /// </summary>
-public enum FaultKind
+internal enum FaultKind
 {
     /// <summary>Messages are lost, duplicated, delayed or corrupted. Some connections are reset.</summary>
     Links,

@@ -1,4 +1,7 @@
 using System.IO.Hashing;
+using Quorate.Raft.Log;
+using Quorate.Raft.Messages;
+using Quorate.Raft.Replication;
 using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Simulation.Cluster;
@@ -8,7 +11,7 @@ namespace Quorate.Simulation.Cluster;
 /// each step, and its votes and acknowledgements are taken from its messages. The codes in parentheses, such as (N1), are the
 /// numbers of the invariants in spec 08 §20.4.
 /// </summary>
-public sealed class Invariants(ClusterOfMachines cluster)
+internal sealed class Invariants(ClusterOfMachines cluster)
 {
     private readonly Dictionary<ulong, ulong> _leaders = [];
     private readonly SortedDictionary<ulong, ulong> _committedBy = [];

@@ -1,5 +1,5 @@
+using Quorate.Diagnostics.Logging;
 using Quorate.Mvcc.Backing;
-using Quorate.Server.Logging;
 using Quorate.Simulation.Disks;
 using Quorate.Simulation.Runs;
 using Quorate.Storage.Bolt;
@@ -7,7 +7,7 @@ using Quorate.Storage.Bolt;
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>The faults that can be injected into a machine.</summary>
-public sealed partial class Machine
+internal sealed partial class Machine
 {
     private const int LastWrite = 4096;
 

@@ -1,6 +1,8 @@
+using Quorate.Replication;
 using Quorate.Replication.Joining;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Restarting;
-using Quorate.Server.Replication;
+using Quorate.Replication.Running;
 using Quorate.Simulation.Disks;
 
 namespace Quorate.Simulation.Cluster;
@@ -8,7 +10,7 @@ namespace Quorate.Simulation.Cluster;
 /// <summary>
 /// Starts a simulated machine with Quorate's <c>--join</c> flag, with which a member adds itself to a running cluster.
 /// </summary>
-public sealed partial class Machine
+internal sealed partial class Machine
 {
     public const int FirstClientPort = 7000;
 

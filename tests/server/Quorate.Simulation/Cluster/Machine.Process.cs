@@ -1,5 +1,7 @@
 using System.Runtime.ExceptionServices;
+using Quorate.Raft.Verification;
 using Quorate.Replication.Restarting;
+using Quorate.Replication.Running;
 using Quorate.Replication.Starting;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
@@ -12,7 +14,7 @@ namespace Quorate.Simulation.Cluster;
 /// Runs the real <see cref="MemberRunner"/>. Each of its attempts is an incarnation, so that nothing of an ended member acts
 /// later.
 /// </summary>
-public sealed partial class Machine
+internal sealed partial class Machine
 {
     /// <summary>Tells the runner that its member has ended. After a crash it never completes, so the runner ends too.</summary>
     private TaskCompletionSource<bool> _ended = new();

@@ -1,12 +1,12 @@
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Files;
 
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>Restores and recovers the data directory of a simulated machine.</summary>
-public sealed partial class Machine
+internal sealed partial class Machine
 {
     /// <summary>
     /// Whether an operator's mistakes may put the machine into another cluster than its peers. Its log and keys are then not

@@ -1,9 +1,10 @@
+using Quorate.Raft.Verification;
 using Quorate.Simulation.Disks;
 
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>Snapshots of the whole machine, as a hypervisor takes and restores them.</summary>
-public sealed partial class Machine
+internal sealed partial class Machine
 {
     private SimulatedDisk? _newestDisk;
 

@@ -1,8 +1,10 @@
 using System.Globalization;
+using Quorate.Replication;
 using Quorate.Replication.Health;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Running;
 using Quorate.Replication.Starting;
 using Quorate.Replication.Upkeep.Alarms;
-using Quorate.Server.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 using Quorate.Simulation.Network;
@@ -15,7 +17,7 @@ namespace Quorate.Simulation.Cluster;
 /// <summary>
 /// A simulated computer, with a disk and a clock, that runs one member. Each run of its process is called an incarnation.
 /// </summary>
-public sealed partial class Machine
+internal sealed partial class Machine
 {
     private const string Data = "/data";
     private const string Token = "simulation";
@@ -59,7 +61,7 @@ public sealed partial class Machine
 
     public IFileSystem Files { get; private set; }
 
-    public IMember? Member => _member;
+    public Member? Member => _member;
 
     /// <summary>The Raft node that this machine created most recently. It is kept after a crash.</summary>
     public RaftNode? Core { get; private set; }
@@ -228,8 +230,8 @@ public sealed partial class Machine
         HeapLimit = Heap is null ? null : () => Heap.Value,
         MaxSnapshots = 2,
         MaxWals = 2,
-        CheckpointBytes = 8 * 1024,
-        CheckpointInterval = TimeSpan.FromSeconds(1),
+        StoredIndexBytes = 8 * 1024,
+        StoredIndexInterval = TimeSpan.FromSeconds(1),
         Files = Files,
         Time = Clock,
         Random = new Random(_random.Next()),

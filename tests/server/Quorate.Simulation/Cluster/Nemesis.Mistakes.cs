@@ -1,6 +1,6 @@
+using Quorate.Replication;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Running;
 using Quorate.Simulation.Disks;
 
 namespace Quorate.Simulation.Cluster;
@@ -69,7 +69,7 @@ internal sealed partial class Nemesis
     /// </summary>
     private async Task ShrinkAndGrowAsync(Machine machine, Random random, CancellationToken cancellation)
     {
-        IMember member = machine.Member!;
+        Member member = machine.Member!;
         if (cluster.Machines.FirstOrDefault(each => each.IsServing && each.Member!.IsLeader) is { } leader)
         {
             await leader.Member!.MoveLeaderAsync(member.Id, cancellation).WaitAsync(s_timeout, cluster.Clock, cancellation);
@@ -89,7 +89,7 @@ internal sealed partial class Nemesis
     }
 
     /// <summary>Kills a learner that has run for a while. Promoting it must then fail.</summary>
-    private async Task PromoteDeadAsync(IMember member, Machine learner, ClusterMember added, CancellationToken cancellation)
+    private async Task PromoteDeadAsync(Member member, Machine learner, ClusterMember added, CancellationToken cancellation)
     {
         learner.StaysDown = true;
         learner.Crash(CrashLoss.None);

@@ -1,7 +1,8 @@
 using Quorate.Protocol;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication;
+using Quorate.Replication.Membership;
 using Quorate.Simulation.Clients;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Simulation.Cluster;
 
@@ -30,7 +31,7 @@ internal sealed partial class Nemesis
 
     private bool Operate(FaultKind kind, Machine machine, Random random)
     {
-        IMember member = machine.Member!;
+        Member member = machine.Member!;
         switch (kind)
         {
             case FaultKind.TransferLeadership:
@@ -97,7 +98,7 @@ internal sealed partial class Nemesis
         // Request peer URL updates on several members at once, to test that Raft allows only one pending configuration change.
         foreach (Machine machine in cluster.Machines.Where(machine => machine.IsServing))
         {
-            IMember member = machine.Member!;
+            Member member = machine.Member!;
             cluster.Scheduler.After(2 * timeout * random.NextDouble(),
                 () => Try(cancellation => member.UpdateMemberAsync(machine.Id!.Value, [machine.Url], cancellation)));
         }
@@ -120,7 +121,7 @@ internal sealed partial class Nemesis
         }
     });
 
-    private async Task CompactAsync(IMember member, int behind, CancellationToken cancellation)
+    private async Task CompactAsync(Member member, int behind, CancellationToken cancellation)
     {
         long revision = member.Keyspace.Revision - behind;
         if (revision > 1)
@@ -131,7 +132,7 @@ internal sealed partial class Nemesis
         }
     }
 
-    private async Task AddAsync(IMember member, Random random, CancellationToken cancellation)
+    private async Task AddAsync(Member member, Random random, CancellationToken cancellation)
     {
         Machine machine = cluster.AddMachine(reusesAddress: random.Next(2) == 0);
         bool isLearner = random.Next(2) == 0;
@@ -156,7 +157,7 @@ internal sealed partial class Nemesis
         }
     }
 
-    private async Task RemoveAsync(IMember member, Random random, CancellationToken cancellation)
+    private async Task RemoveAsync(Member member, Random random, CancellationToken cancellation)
     {
         ulong[] ids = [.. member.Cluster.Members.Keys.Order()];
         ulong leader = member.LeaderId, removed = leader != 0 && random.Next(2) == 0 ? leader : ids[random.Next(ids.Length)];
@@ -205,7 +206,7 @@ internal sealed partial class Nemesis
     /// <summary>Adds several voters at once and never starts them. The running members must remain a majority.</summary>
     private async Task AddDeadVotersAsync(Random random, CancellationToken cancellation)
     {
-        IMember[] asked = [.. cluster.Machines.Where(machine => machine.IsServing).Select(machine => machine.Member!)];
+        Member[] asked = [.. cluster.Machines.Where(machine => machine.IsServing).Select(machine => machine.Member!)];
         await Task.WhenAll(Enumerable.Range(0, 4).Select(async number =>
         {
             try
@@ -229,7 +230,7 @@ internal sealed partial class Nemesis
         [.. Newest?.Sorted.Where(each => Machine.NumberOf(each.PeerUrls[0]) >= DeadLearner).Select(each => each.Id) ?? []];
 
     /// <summary>Adds a learner that never starts, checks that it cannot be promoted, and removes it.</summary>
-    private async Task AddDeadLearnerAsync(IMember member, CancellationToken cancellation)
+    private async Task AddDeadLearnerAsync(Member member, CancellationToken cancellation)
     {
         string url = $"http://machine-{DeadLearner + cluster.Machines.Count}:2380";
         ulong id = (await member.AddMemberAsync([url], isLearner: true, cancellation)).Id;
@@ -295,7 +296,7 @@ internal sealed partial class Nemesis
         }
     }
 
-    private async Task TryAfterPauseAsync(Func<IMember, Task> step)
+    private async Task TryAfterPauseAsync(Func<Member, Task> step)
     {
         await Task.Delay(TimeSpan.FromSeconds(1), cluster.Clock);
         if (cluster.Machines.FirstOrDefault(machine => machine.IsServing && machine.Member!.LeaderId != 0)?.Member is { } member)

@@ -6,7 +6,7 @@ namespace Quorate.Simulation.Cluster;
 /// </summary>
 /// <param name="Number">The fault's position in the run's list of faults. It identifies the fault on the command line.</param>
 /// <param name="At">When the fault is injected, in virtual time since the clients started.</param>
-public sealed record PlannedFault(int Number, TimeSpan At, FaultKind Kind, int Seed)
+internal sealed record PlannedFault(int Number, TimeSpan At, FaultKind Kind, int Seed)
 {
     /// <summary>Generates the faults for a whole run.</summary>
     public static IReadOnlyList<PlannedFault> Draw(Settings settings, Random random)

@@ -4,7 +4,7 @@ namespace Quorate.Simulation.Cluster;
 /// The parameters of one simulation run. The random seed decides separately for each feature and kind of fault whether and how
 /// heavily it is used, so that runs differ widely (swarm testing).
 /// </summary>
-public sealed record Settings
+internal sealed record Settings
 {
     /// <summary>The memory limit for log entries in bytes. It is small, so that runs reach it.</summary>
     public const long EntryBytes = 64 * 1024;

@@ -1,7 +1,7 @@
 namespace Quorate.Simulation.Cluster;
 
 /// <summary>An invariant or another check of the simulation was violated.</summary>
-public sealed class SimulationFailure : Exception
+internal sealed class SimulationFailure : Exception
 {
     public SimulationFailure(string message)
         : base(message)

@@ -10,7 +10,7 @@ namespace Quorate.Simulation.Cluster;
 /// The reference history of the key-value store. The first machine that applies a revision records its changes here. All other
 /// machines, and every WAL replay after a crash, must produce the same changes (invariants N5 and N16 in spec 08 §20.4).
 /// </summary>
-public sealed class Truth(Scheduler scheduler)
+internal sealed class Truth(Scheduler scheduler)
 {
     private readonly SortedDictionary<long, Revision> _revisions = [];
 

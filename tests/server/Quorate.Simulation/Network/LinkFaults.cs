@@ -3,7 +3,7 @@ namespace Quorate.Simulation.Network;
 /// <summary>
 /// How likely the simulated network is to drop, duplicate or corrupt a message, and how long it delays messages.
 /// </summary>
-public sealed record LinkFaults
+internal sealed record LinkFaults
 {
     public static readonly LinkFaults None = new();
 

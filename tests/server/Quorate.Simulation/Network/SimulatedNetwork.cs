@@ -1,3 +1,4 @@
+using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
 using Quorate.Simulation.Reporting;
 using Quorate.Simulation.Time;
@@ -8,7 +9,7 @@ namespace Quorate.Simulation.Network;
 /// Carries messages between machines, and can delay, duplicate, reorder or drop them. Each direction of a link can be cut
 /// separately.
 /// </summary>
-public sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timeline? timeline)
+internal sealed class SimulatedNetwork(Scheduler scheduler, Random random, Timeline? timeline)
 {
     private readonly HashSet<(int From, int To)> _cuts = [];
     private readonly HashSet<int> _hung = [];

@@ -2,21 +2,23 @@ using Google.Protobuf;
 using Quorate.Mvcc.Leasing;
 using Quorate.Protocol;
 using Quorate.Protocol.Leases;
+using Quorate.Raft.Messages;
+using Quorate.Replication;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
 using Quorate.Replication.Running;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Simulation.Network;
 
 /// <summary>Simulates the peer protocol without sockets. A machine gets a new instance each time its process starts.</summary>
-public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machine) : IPeerTransport
+internal sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machine) : IPeerTransport
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(60);
     private static readonly TimeSpan s_readLimit = TimeSpan.FromSeconds(10);
@@ -117,7 +119,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     /// <summary>The simulated databases are too small to be copied in advance.</summary>
     public bool PrepareSnapshot(ulong member) => true;
 
-    long IPeerTransport.CopiedBytes(ulong member) => 0;
+    public long CopiedBytes(ulong member) => 0;
 
     public void SendSnapshot(Message message, BoltReadTransaction database)
     {
@@ -196,14 +198,14 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     private int NumberOf(string url) => url.StartsWith("http://127.", StringComparison.Ordinal)
         ? machine.Number + new Uri(url).Port - new Uri(machine.Url).Port : Machine.NumberOf(url);
 
-    TimeSpan? IPeerTransport.SinceLastContact(ulong id) =>
+    public TimeSpan? SinceLastContact(ulong id) =>
         _lastContact.TryGetValue(id, out long last) ? machine.Clock.GetElapsedTime(last) : null;
 
     /// <summary>
     /// Returns false for every fourth machine, to imitate Go etcd. Quorate sets the Raft term in a proposal that it forwards to
     /// the leader, but must omit the term if the leader is Go etcd.
     /// </summary>
-    bool IPeerTransport.HonoursProposalTerms(ulong id) => _peers.TryGetValue(id, out int to) && !Machine.LeadsLikeGo(to);
+    public bool HonoursProposalTerms(ulong id) => _peers.TryGetValue(id, out int to) && !Machine.LeadsLikeGo(to);
 
     internal void ReportStopped(int peer)
     {
@@ -213,32 +215,32 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         }
     }
 
-    IReadOnlyList<string>? IPeerTransport.UrlsOf(ulong id) => _peers.TryGetValue(id, out int to) ? [Machine.UrlOf(to)] : null;
+    public IReadOnlyList<string>? UrlsOf(ulong id) => _peers.TryGetValue(id, out int to) ? [Machine.UrlOf(to)] : null;
 
-    string? IPeerTransport.LastFailureOf(IReadOnlyList<string> peerUrls) => FailureOf(peerUrls);
+    public string? LastFailureOf(IReadOnlyList<string> peerUrls) => FailureOf(peerUrls);
 
-    Task<string?> IPeerTransport.ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
+    public Task<string?> ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
         Task.FromResult(FailureOf(peerUrls));
 
-    bool IPeerTransport.WasTlsRefused(IReadOnlyList<string> peerUrls) => false;
+    public bool WasTlsRefused(IReadOnlyList<string> peerUrls) => false;
 
     /// <summary>The notice delays the removal, so other changes and faults can come between its check and its proposal.</summary>
-    async Task IPeerTransport.AnnounceRemovalAsync(ClusterMember member, bool isWithdrawn)
+    public async Task AnnounceRemovalAsync(ClusterMember member, bool isWithdrawn)
     {
         IPeerHandler? peer = Reach(member.Id) is { IsPaused: false } reached ? reached._handler : null;
         await (peer?.ReceiveRemovalNoticeAsync(isWithdrawn) ?? Task.CompletedTask);
         await machine.Clock.PauseAsync(peer is null ? s_noticeLimit : s_noticeLimit / 30, CancellationToken.None);
     }
 
-    Task<long?> IPeerTransport.GetRevisionAsync(ClusterMember member, ulong clusterId, CancellationToken cancellation) =>
+    public Task<long?> GetRevisionAsync(ClusterMember member, ulong clusterId, CancellationToken cancellation) =>
         Task.FromResult(_network.Reach(machine.Number, NumberOf(member.PeerUrls[0])) is { IsPaused: false, Member: { } other }
             && other.ClusterId == clusterId ? other.Keyspace.Revision : (long?)null);
 
-    async Task<bool> IPeerTransport.CanReadAsync(ClusterMember member, CancellationToken cancellation)
+    public async Task<bool> CanReadAsync(ClusterMember member, CancellationToken cancellation)
     {
         try
         {
-            IMember other = await ReachAsync(member.Id, cancellation);
+            Member other = await ReachAsync(member.Id, cancellation);
             await other.ReadBarrierAsync(cancellation).AsTask().WaitAsync(s_readLimit, machine.Clock, cancellation);
             return true;
         }
@@ -289,7 +291,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
 
     public async Task<byte[]?> PostLeaseAsync(ClusterMember leader, string path, byte[] body, CancellationToken cancellation)
     {
-        IMember other = await ReachAsync(leader.Id, cancellation);
+        Member other = await ReachAsync(leader.Id, cancellation);
         try
         {
             // A leader that crashes meanwhile never responds, not even to the cancellation.
@@ -311,7 +313,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     {
         try
         {
-            IMember other = await ReachAsync(leader.Id, cancellation);
+            Member other = await ReachAsync(leader.Id, cancellation);
             await other.PromoteMemberAsync(id, token, cancellation);
         }
         catch (IOException) when (machine.UsesJoin)
@@ -343,7 +345,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         return Task.CompletedTask;
     }
 
-    internal IMember? Member => machine.Member;
+    internal Member? Member => machine.Member;
 
     private bool IsPaused => machine.IsPaused;
 
@@ -382,7 +384,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
     /// <param name="asker">The id of the requesting member; null for a machine that has no id yet.</param>
     private RemoteCluster? Describe(ulong? asker)
     {
-        if (Member is not Server.Replication.Member own)
+        if (Member is not Member own)
         {
             return null;
         }
@@ -454,7 +456,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
         handler.Receive(message);
     }
 
-    private static async Task<byte[]?> RenewAsync(IMember leader, byte[] body, CancellationToken cancellation)
+    private static async Task<byte[]?> RenewAsync(Member leader, byte[] body, CancellationToken cancellation)
     {
         long id = LeaseKeepAliveRequest.Parser.ParseFrom(body).ID;
         return await leader.RenewLocalLeaseAsync(id, cancellation) is { } ttl
@@ -462,7 +464,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             : null;
     }
 
-    private static async Task<byte[]?> LookUpAsync(IMember leader, byte[] body, CancellationToken cancellation)
+    private static async Task<byte[]?> LookUpAsync(Member leader, byte[] body, CancellationToken cancellation)
     {
         LeaseTimeToLiveRequest request = LeaseInternalRequest.Parser.ParseFrom(body).LeaseTimeToLiveRequest;
         return new LeaseInternalResponse
@@ -477,7 +479,7 @@ public sealed class SimulatedTransport(ClusterOfMachines cluster, Machine machin
             ? peer
             : null;
 
-    private async Task<IMember> ReachAsync(ulong id, CancellationToken cancellation)
+    private async Task<Member> ReachAsync(ulong id, CancellationToken cancellation)
     {
         await machine.Clock.PauseAsync(TimeSpan.FromMilliseconds(1), cancellation);
         return Reach(id)?.Member ?? throw new IOException("the leader cannot be reached");

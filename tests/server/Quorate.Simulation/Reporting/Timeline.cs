@@ -1,7 +1,7 @@
 namespace Quorate.Simulation.Reporting;
 
 /// <summary>Records what happens during a simulation, so that <see cref="TimelinePicture"/> can draw it.</summary>
-public sealed class Timeline
+internal sealed class Timeline
 {
     private readonly Dictionary<int, string> _states = [];
 

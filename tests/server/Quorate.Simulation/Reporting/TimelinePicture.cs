@@ -8,7 +8,7 @@ namespace Quorate.Simulation.Reporting;
 /// Draws a simulation run as SVG. The upper part covers the whole run, and shows the faults and each machine's Raft role. The
 /// lower part covers the end of the run, and shows every Raft message.
 /// </summary>
-public sealed class TimelinePicture(Timeline timeline, int machines, TimeSpan end, string title, string? failure)
+internal sealed class TimelinePicture(Timeline timeline, int machines, TimeSpan end, string title, string? failure)
 {
     private const int Width = 1200;
     private const int Left = 60;

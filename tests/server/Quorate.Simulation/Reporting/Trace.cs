@@ -3,7 +3,7 @@ using Quorate.Simulation.Time;
 namespace Quorate.Simulation.Reporting;
 
 /// <summary>Writes one line per event, and computes a hash of all lines to compare two runs of a seed.</summary>
-public sealed class Trace(Scheduler scheduler, TextWriter? output, Timeline? timeline)
+internal sealed class Trace(Scheduler scheduler, TextWriter? output, Timeline? timeline)
 {
     private const int Kept = 60;
     private readonly Queue<string> _last = new();

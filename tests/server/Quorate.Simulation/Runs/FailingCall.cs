@@ -5,7 +5,7 @@ namespace Quorate.Simulation.Runs;
 
 /// <summary>A file system call that is made to fail.</summary>
 /// <param name="Number">Which of a machine's file system calls fails, counted across restarts; 0 for none.</param>
-public sealed record FailingCall(long Number, CallFailure Failure)
+internal sealed record FailingCall(long Number, CallFailure Failure)
 {
     /// <summary>Reads "NUMBER,FAILURE", as <see cref="ToString"/> writes it.</summary>
     public static FailingCall Parse(string text)

@@ -9,7 +9,7 @@ namespace Quorate.Simulation.Runs;
 /// <param name="Failing">
 /// The file system call that is made to fail in a run started by <see cref="EveryCall"/>; null in a run with random faults.
 /// </param>
-public sealed record RunOptions(int Seed, IReadOnlySet<int>? Only = null, int? Seconds = null, TextWriter? Lines = null,
+internal sealed record RunOptions(int Seed, IReadOnlySet<int>? Only = null, int? Seconds = null, TextWriter? Lines = null,
     Timeline? Timeline = null,
     FailingCall? Failing = null)
 {

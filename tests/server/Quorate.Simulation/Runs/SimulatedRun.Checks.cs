@@ -1,5 +1,6 @@
 using Quorate.Mvcc;
-using Quorate.Server.Replication;
+using Quorate.Raft.Replication;
+using Quorate.Replication.Running;
 using Quorate.Simulation.Clients;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Histories;
@@ -9,7 +10,7 @@ namespace Quorate.Simulation.Runs;
 /// <summary>
 /// The checks after the faults have ended (spec 08 §20.5), and the checks of all responses that clients received.
 /// </summary>
-public sealed partial class SimulatedRun
+internal sealed partial class SimulatedRun
 {
     private static readonly TimeSpan s_convergenceTimeout = TimeSpan.FromSeconds(120);
 
@@ -41,7 +42,7 @@ public sealed partial class SimulatedRun
                 machine.IsUp && machine.Id is not null && CanLearnOfRemoval(machine.Member)), s_convergenceTimeout),
             "a removed member continues");
 
-        bool CanLearnOfRemoval(IMember? member) =>
+        bool CanLearnOfRemoval(Member? member) =>
             member is null || (member.AppliedIndex > 0 && member.Cluster.Members.Keys.Any(id => current.Contains(id)));
     }
 
@@ -76,7 +77,7 @@ public sealed partial class SimulatedRun
             $"the members' hashes differ: {string.Join(", ", hashes)}");
         Truth.Expect(hashes[0].Revision == _cluster.Truth.Last,
             $"the store ends at {hashes[0].Revision}, the history at {_cluster.Truth.Last}");
-        foreach ((string what, Func<IMember, string> describe) in s_states)
+        foreach ((string what, Func<Member, string> describe) in s_states)
         {
             string[] states = [.. members.Select(machine => describe(machine.Member!)).Distinct()];
             Truth.Expect(states.Length == 1, $"the members have different {what}: {string.Join(" / ", states)}");
@@ -92,7 +93,7 @@ public sealed partial class SimulatedRun
             "a watcher was not told everything");
     }
 
-    private static readonly (string What, Func<IMember, string> Describe)[] s_states =
+    private static readonly (string What, Func<Member, string> Describe)[] s_states =
     [
         ("members", member => string.Join(", ", member.Cluster.Sorted.Select(each =>
             $"{each.Id:x} {each.Name} {string.Join(' ', each.PeerUrls)}{(each.IsLearner ? " learner" : "")}"))),

@@ -1,4 +1,3 @@
-using Quorate.Server.Replication;
 using Quorate.Simulation.Clients;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Disks;
@@ -8,7 +7,7 @@ namespace Quorate.Simulation.Runs;
 /// <summary>
 /// Disk faults injected at the end of a run: all disks are slow, the leader stops applying entries, or a member loses its disk.
 /// </summary>
-public sealed partial class SimulatedRun
+internal sealed partial class SimulatedRun
 {
     private static readonly TimeSpan s_untilHealed = TimeSpan.FromHours(1);
 
@@ -51,7 +50,7 @@ public sealed partial class SimulatedRun
         for (int count = 0; count < 5; count++)
         {
             ExpectWrite(members, 8 * sync, "all disks are slow");
-            Truth.Expect(members.All(each => ((IMember)each.Member!).Report is { IsCommitStalled: false, IsApplyStalled: false }),
+            Truth.Expect(members.All(each => each.Member!.Report is { IsCommitStalled: false, IsApplyStalled: false }),
                 "a slow member counts as stalled");
         }
 

@@ -9,7 +9,7 @@ namespace Quorate.Simulation.Runs;
 /// Makes the disk, the process or the network of one member hang without an error, for longer than any timeout of the server. The
 /// other members must keep accepting writes, and their memory use must stay bounded.
 /// </summary>
-public sealed partial class SimulatedRun
+internal sealed partial class SimulatedRun
 {
     private const int Writers = 8;
     private const int QuickRounds = 60;

@@ -1,5 +1,5 @@
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Running;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Disks;
 
@@ -9,7 +9,7 @@ namespace Quorate.Simulation.Runs;
 /// Injects one last fault into the converged cluster. If the fault is a failure of the leader, the other members must continue
 /// without it. If it is a harmless operation, such as restarting a follower, the leader must not change.
 /// </summary>
-public sealed partial class SimulatedRun
+internal sealed partial class SimulatedRun
 {
     private void InjectLastFault()
     {
@@ -148,7 +148,7 @@ public sealed partial class SimulatedRun
     private void RestartFollower(Machine follower)
     {
         _cluster.Trace.Mark(follower.Number, "a follower is started again", "!");
-        IMember leader = Leader().Member!;
+        Member leader = Leader().Member!;
         ulong term = leader.Term;
         follower.Crash(CrashLoss.None);
         _cluster.Run(TimeSpan.FromMilliseconds(_random.Next(1, 3000)));
@@ -186,7 +186,7 @@ public sealed partial class SimulatedRun
     {
         // A new term is allowed only if the old leader was removed from the cluster, perhaps by an earlier "member remove"
         // request.
-        IMember now = Leader().Member!;
+        Member now = Leader().Member!;
         Truth.Expect(now.Term == term || now.Cluster.Removed.Contains(leader),
             $"{what} moved the term from {term} to {now.Term}");
     }

@@ -1,12 +1,12 @@
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Running;
 using Quorate.Simulation.Clients;
 using Quorate.Simulation.Cluster;
 
 namespace Quorate.Simulation.Runs;
 
 /// <summary>Clients and faults treat learners like all other members. This part checks what is special about them.</summary>
-public sealed partial class SimulatedRun
+internal sealed partial class SimulatedRun
 {
     private void AddReplicas()
     {
@@ -14,7 +14,7 @@ public sealed partial class SimulatedRun
         {
             // A member allows changes only after five seconds of contact with its peers.
             _cluster.Run(OnSlowestClock(TimeSpan.FromSeconds(6)));
-            IMember leader = Leader().Member!;
+            Member leader = Leader().Member!;
             Machine replica = _cluster.AddMachine();
             Task<ClusterMember> adding = leader.AddMemberAsync([replica.Url], isLearner: true, CancellationToken.None);
             Truth.Expect(Await(adding), $"a healthy cluster adds no learner: {adding.Exception?.Message}");

@@ -8,7 +8,7 @@ namespace Quorate.Simulation.Runs;
 /// Last faults that aim at the three promises of leases: a lease lasts as long as a renewal confirmed, survives while it is
 /// steadily renewed, and ends on time under one leader once it is abandoned.
 /// </summary>
-public sealed partial class SimulatedRun
+internal sealed partial class SimulatedRun
 {
     private const long LastLease = 700_000_000;
 

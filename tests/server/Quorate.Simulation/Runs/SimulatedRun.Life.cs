@@ -1,9 +1,9 @@
 using Google.Protobuf;
 using Quorate.Protocol;
-using Quorate.Server.Replication;
 using Quorate.Simulation.Clients;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Disks;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Simulation.Runs;
 
@@ -12,7 +12,7 @@ namespace Quorate.Simulation.Runs;
 /// receiving a snapshot, recovery from a corrupt database, a defragmentation, a restart and a power loss. No disk errors are
 /// injected on the other machines.
 /// </summary>
-public sealed partial class SimulatedRun
+internal sealed partial class SimulatedRun
 {
     private const int WritesAtOnce = 12;
 
@@ -76,7 +76,7 @@ public sealed partial class SimulatedRun
         }
     }
 
-    private long Compact(IMember member) => _cluster.Compacted = Math.Max(_cluster.Compacted, member.Keyspace.Revision - 3);
+    private long Compact(Member member) => _cluster.Compacted = Math.Max(_cluster.Compacted, member.Keyspace.Revision - 3);
 
     /// <summary>Checks that the healthy majority accepts writes, whatever happens to the machine under test.</summary>
     private void Write(KeyClient client)
@@ -128,7 +128,7 @@ public sealed partial class SimulatedRun
     }
 
     /// <summary>Sends a request to the leader and ignores any failure.</summary>
-    private void Ask(Func<IMember, Task> request)
+    private void Ask(Func<Member, Task> request)
     {
         if (_cluster.Machines.FirstOrDefault(machine => machine.IsServing && machine.Member!.IsLeader)?.Member is { } leader)
         {

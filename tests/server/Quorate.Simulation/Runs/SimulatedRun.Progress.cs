@@ -1,10 +1,10 @@
-using Quorate.Server.Replication;
+using Quorate.Replication.Running;
 using Quorate.Simulation.Cluster;
 
 namespace Quorate.Simulation.Runs;
 
 /// <summary>Faults under which heartbeats flow while nothing commits.</summary>
-public sealed partial class SimulatedRun
+internal sealed partial class SimulatedRun
 {
     private void BlockCommits()
     {
@@ -36,7 +36,7 @@ public sealed partial class SimulatedRun
     /// <summary>Syncs outlast every request. The verdict must say so, and the leader must stay: no other does better.</summary>
     private void DelayAllCommits(Machine leader, Machine[] slow)
     {
-        IMember member = leader.Member!;
+        Member member = leader.Member!;
         ulong term = member.Term;
         TimeSpan sync = (1.5 + _random.NextDouble()) * member.Options.RequestTimeout;
         _cluster.Trace.Mark(-1, $"each sync of {slow.Length} members takes {sync.TotalSeconds:f1} s", "!");

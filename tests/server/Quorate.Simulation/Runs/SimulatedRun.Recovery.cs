@@ -4,7 +4,7 @@ using Quorate.Simulation.Cluster;
 namespace Quorate.Simulation.Runs;
 
 /// <summary>Checks how soon the cluster accepts writes after its faults have ended.</summary>
-public sealed partial class SimulatedRun
+internal sealed partial class SimulatedRun
 {
     private const int MaxFailedElections = 8;
 

@@ -5,7 +5,7 @@ using Quorate.Storage.Bolt;
 
 namespace Quorate.Simulation.Runs;
 
-public sealed partial class SimulatedRun
+internal sealed partial class SimulatedRun
 {
     /// <summary>
     /// Restores a snapshot into a new cluster. That cluster must have the same keys and revisions as the original cluster, and

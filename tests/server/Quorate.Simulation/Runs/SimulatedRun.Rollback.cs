@@ -3,7 +3,7 @@ using Quorate.Simulation.Disks;
 
 namespace Quorate.Simulation.Runs;
 
-public sealed partial class SimulatedRun
+internal sealed partial class SimulatedRun
 {
     /// <summary>
     /// Rolls a follower back to before a write that it has acknowledged. It notices that and ends, and is started again when the

@@ -1,11 +1,11 @@
-using Quorate.Server.Replication;
+using Quorate.Replication.Running;
 using Quorate.Simulation.Clients;
 using Quorate.Simulation.Cluster;
 
 namespace Quorate.Simulation.Runs;
 
 /// <summary>One run: a cluster starts, runs with faults, recovers without faults, and is checked (spec 08 §20).</summary>
-public sealed partial class SimulatedRun
+internal sealed partial class SimulatedRun
 {
     private readonly ClusterOfMachines _cluster;
     private readonly Nemesis _nemesis;
@@ -225,7 +225,7 @@ public sealed partial class SimulatedRun
     /// <summary>Returns the machines of the newest configuration that any member has applied.</summary>
     private Machine[] Members()
     {
-        IMember? newest = _cluster.Machines.Where(machine => machine.IsServing)
+        Member? newest = _cluster.Machines.Where(machine => machine.IsServing)
             .Select(machine => machine.Member!).MaxBy(member => member.AppliedIndex);
         return newest is null ? []
             : [.. _cluster.Machines.Where(machine => machine.Id is { } id && newest.Cluster.Members.ContainsKey(id))];

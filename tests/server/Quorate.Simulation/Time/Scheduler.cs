@@ -3,7 +3,7 @@ namespace Quorate.Simulation.Time;
 /// <summary>
 /// Runs events in the order of virtual time. Events with the same time run in the order in which they were scheduled.
 /// </summary>
-public sealed class Scheduler
+internal sealed class Scheduler
 {
     private readonly PriorityQueue<Action, (long Ticks, long Order)> _due = new();
     private readonly int _thread = Environment.CurrentManagedThreadId;

@@ -3,7 +3,7 @@ namespace Quorate.Simulation.Time;
 /// <summary>
 /// The clock of one simulated machine. It starts at an offset from the global time of the simulation, and runs at its own speed.
 /// </summary>
-public sealed class VirtualClock(Scheduler scheduler, double rate, TimeSpan offset) : TimeProvider
+internal sealed class VirtualClock(Scheduler scheduler, double rate, TimeSpan offset) : TimeProvider
 {
     private static readonly DateTimeOffset Epoch = new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero);
 

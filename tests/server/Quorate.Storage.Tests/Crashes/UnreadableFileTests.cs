@@ -1,7 +1,7 @@
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
 using System.Text;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;

@@ -56,7 +56,7 @@ public abstract class LocalFileTests(bool isPortable) : IDisposable
     [Theory]
     [InlineData(LockKind.Whole)]
     [InlineData(LockKind.Record)]
-    public void A_file_cannot_be_locked_through_a_second_handle_until_the_handle_that_holds_the_lock_is_closed(LockKind kind)
+    internal void A_file_cannot_be_locked_through_a_second_handle_until_the_handle_that_holds_the_lock_is_closed(LockKind kind)
     {
         using IFile holder = _files.Open(_directory["file"], OpenMode.Create);
         using IFile other = _files.Open(_directory["file"], OpenMode.ReadWrite);

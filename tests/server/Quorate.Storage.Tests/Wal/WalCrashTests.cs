@@ -1,4 +1,4 @@
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Wal;
 

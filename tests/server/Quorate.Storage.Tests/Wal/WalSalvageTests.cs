@@ -1,5 +1,5 @@
 using System.Text;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;

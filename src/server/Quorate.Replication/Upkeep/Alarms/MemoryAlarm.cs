@@ -3,8 +3,8 @@ using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
+using Quorate.Replication.Health;
 using Quorate.Replication.Requests;
-using Quorate.Server.Replication;
 using static Quorate.Protocol.AlarmRequest.Types;
 
 namespace Quorate.Replication.Upkeep.Alarms;
@@ -121,12 +121,9 @@ internal sealed class MemoryAlarm(MemberContext local, Applier applier, Proposer
         _hasWarned = fullness >= WarningShare * ClearShare;
         string share = _stores.Alarms.HasNoMemory && fullness >= ClearShare ? Concern.FullMemory
             : $"take {fullness * 100:0} % of their memory";
-        string outcome = (_stores.Alarms.HasNoMemory, _heap.QuorumLimit > _heap.DataCapacity) switch
-        {
-            (true, true) when _voters.HasOldVoter => "Voters on 0.6.0 refuse writes when any member is full",
-            (false, true) => "The others have more, so writes continue, and this member will stop soon after it is full",
-            _ => "Writes are refused when no quorum has room",
-        };
+        string outcome = !_stores.Alarms.HasNoMemory && _heap.QuorumLimit > _heap.DataCapacity
+            ? "The others have more, so writes continue, and this member will stop soon after it is full"
+            : "Writes are refused when no quorum has room";
         local.Findings.Report("memory", !_hasWarned ? [] : [new Concern(ConcernKind.MemoryLow, local.Id,
             $"Keys, revisions, leases and users {share} on {local.Options.Name}. {outcome}. {MemoryQuota.Remedy}")]);
     }
@@ -137,9 +134,9 @@ internal sealed class MemoryAlarm(MemberContext local, Applier applier, Proposer
         {
             bool hadAlarm = _stores.Alarms.HasNoMemory;
             VoterMemory.Survey survey = _survey = await _voters.AskAsync(ClearShare).ConfigureAwait(false);
-            if (survey is { Room: > 0, AllAnswered: true, HasOldVoter: false } && MustStop)
+            if (survey is { Room: > 0, AllAnswered: true } && MustStop)
             {
-                // A silent voter may have failed, and one of 0.6.0 would go on refusing writes for this member's sake.
+                // A silent voter may have failed, so its room does not let this member stop.
                 await StopAsync().ConfigureAwait(false);
             }
             else if (!mayDecide || local.IsLearner)
@@ -152,9 +149,8 @@ internal sealed class MemoryAlarm(MemberContext local, Applier applier, Proposer
                     ("data-bytes", _heap.DataBytes), ("limit-bytes", _heap.QuorumLimit), ("remedy", MemoryQuota.Remedy));
                 await ProposeAsync(AlarmAction.Activate).ConfigureAwait(false);
             }
-            else if (hadAlarm && _stores.Alarms.HasNoMemory && survey is { Room: > 0, HasOldVoter: false })
+            else if (hadAlarm && _stores.Alarms.HasNoMemory && survey.Room > 0)
             {
-                // A voter of 0.6.0 might raise the alarm again at once, so ending it is left to that voter.
                 local.Log.Info("there is free memory again; disarming the NOSPACE alarm", local.Log.Local);
                 await ProposeAsync(AlarmAction.Deactivate).ConfigureAwait(false);
             }

@@ -1,9 +1,8 @@
 using Quorate.Fairness;
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Context;
+using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep.Alarms;
 
@@ -23,9 +22,6 @@ internal sealed class VoterMemory(MemberContext local)
     /// others.
     /// </summary>
     public bool ReachesAll => local.Cluster.Voters.All(voter => Reaches(voter.Id) || !LeaderReaches(voter.Id));
-
-    /// <summary>Whether the last poll has found a voter that runs 0.6.0.</summary>
-    public bool HasOldVoter => local.Cluster.Voters.Any(voter => IsOld(local.PeerReports.ReportOf(voter.Id)));
 
     /// <summary>The absent voters whose last limit is below both this member's limit and its data.</summary>
     public IEnumerable<ClusterMember> Outgrown => local.Cluster.Voters.Where(voter => !Reaches(voter.Id)
@@ -56,7 +52,7 @@ internal sealed class VoterMemory(MemberContext local)
         local.Ending.ThrowIfCancellationRequested();
 
         List<long> rooms = local.IsLearner ? [] : [(long)(share * _heap.DataLimit) - _heap.DataBytes];
-        bool hasOldVoter = false, allAnswered = true;
+        bool allAnswered = true;
         foreach ((ulong id, Task<PeerAnswer> asking) in asked)
         {
             RemoteCluster? told = asking.IsCompletedSuccessfully && await asking.ConfigureAwait(false) is { IsOurs: true } answer
@@ -68,16 +64,12 @@ internal sealed class VoterMemory(MemberContext local)
             long limit = told is null ? limits.GetValueOrDefault(id) ?? _heap.DataLimit : LimitOf(told);
             rooms.Add((long)(share * limit) - bytes);
             allAnswered &= told is not null;
-            hasOldVoter |= IsOld(told?.Report);
         }
 
         int quorum = Majority.Of(voters.Length);
         long? room = rooms.Count < quorum ? null : rooms.OrderDescending().ElementAt(quorum - 1);
-        return new Survey(own, room, hasOldVoter, allAnswered);
+        return new Survey(own, room, allAnswered);
     }
-
-    public static bool IsOld(ContactListResponse? report) =>
-        report is { DataLimit: > 0, HasPackableBytes: false, KnowsLeader: true, IsStarting: false };
 
     private static long LimitOf(RemoteCluster told) => told.Report is { DataLimit: > 0 and long limit } ? limit : Unlimited;
 
@@ -87,6 +79,5 @@ internal sealed class VoterMemory(MemberContext local)
 
     /// <param name="OwnBytes">This member's data when it asked.</param>
     /// <param name="Room">The room that each voter of the quorum with the most has; null if no quorum is running.</param>
-    /// <param name="HasOldVoter">Whether a voter runs 0.6.0, which raises the alarm when any voter is full.</param>
-    public sealed record Survey(long OwnBytes, long? Room, bool HasOldVoter, bool AllAnswered);
+    public sealed record Survey(long OwnBytes, long? Room, bool AllAnswered);
 }

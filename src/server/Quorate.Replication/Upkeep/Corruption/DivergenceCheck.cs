@@ -2,10 +2,9 @@ using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
 using Quorate.Replication.Health;
+using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep.Corruption;
 

@@ -1,7 +1,6 @@
 using Quorate.Replication.Context;
+using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep.Corruption;
 

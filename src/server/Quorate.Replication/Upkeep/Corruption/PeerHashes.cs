@@ -1,6 +1,6 @@
 using Quorate.Mvcc;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 
 namespace Quorate.Replication.Upkeep.Corruption;
 

@@ -2,8 +2,6 @@ using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep.Leadership;
 

@@ -1,12 +1,10 @@
 using Quorate.Protocol.Verdicts;
-using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 using Quorate.Replication.Starting;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep.Polling;
 

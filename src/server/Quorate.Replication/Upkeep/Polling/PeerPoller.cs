@@ -4,8 +4,6 @@ using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 using Quorate.Replication.Upkeep.Leadership;
 using Quorate.Replication.Upkeep.Versions;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep.Polling;
 

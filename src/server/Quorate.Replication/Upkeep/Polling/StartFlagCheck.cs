@@ -1,6 +1,5 @@
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep.Polling;
 

@@ -1,8 +1,9 @@
 using Quorate.Raft;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
+using Quorate.Replication.Health;
 using Quorate.Replication.Queues;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep.Stalls;
 

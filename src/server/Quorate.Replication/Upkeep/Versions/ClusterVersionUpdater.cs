@@ -2,9 +2,8 @@ using Quorate.Protocol;
 using Quorate.Protocol.Membership;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Upkeep.Versions;
 

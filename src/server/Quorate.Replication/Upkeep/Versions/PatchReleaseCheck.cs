@@ -1,7 +1,6 @@
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Peers;
 
 namespace Quorate.Replication.Upkeep.Versions;
 

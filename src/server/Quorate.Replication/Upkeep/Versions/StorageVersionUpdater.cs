@@ -2,8 +2,7 @@ using System.Text;
 using Quorate.Mvcc.Backing;
 using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Membership;
 using Quorate.Storage.Schema;
 
 namespace Quorate.Replication.Upkeep.Versions;

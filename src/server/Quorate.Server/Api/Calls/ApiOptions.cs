@@ -1,15 +1,13 @@
-using System.ComponentModel;
 using Quorate.Fairness;
 using Quorate.Http.Http2;
 using Quorate.Mvcc.Watching;
 using Quorate.Server.Browser;
 using Quorate.Server.Recording;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Calls;
 
 /// <summary>Settings of the services that clients call.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed record ApiOptions
+internal sealed record ApiOptions
 {
     /// <summary>
     /// The maximum number of comparisons in a transaction, and of operations in each of its branches. A nested transaction gets

@@ -5,7 +5,7 @@ using Quorate.Auth;
 using Quorate.Http.Http2;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
-using Quorate.Server.Replication;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Api.Calls;
 
@@ -16,7 +16,7 @@ namespace Quorate.Server.Api.Calls;
 internal sealed class CheckedCallRunner(string fullName, ServiceContext services)
 {
     private readonly RpcMethod _method = RpcMethod.All[fullName];
-    private readonly IMember _member = services.Member;
+    private readonly Member _member = services.Member;
 
     private bool AwaitsSnapshot => _member.Keyspace.IsLoading && _method.UsesKeys;
 

@@ -3,7 +3,8 @@ using Grpc.Core;
 using Quorate.Http.Callers;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
-using Quorate.Server.Operations;
+using Quorate.Replication;
+using Quorate.Replication.Metrics;
 using Quorate.Server.Recording;
 
 namespace Quorate.Server.Api.Calls;

@@ -1,29 +1,26 @@
-using System.ComponentModel;
 using System.Diagnostics;
 using Grpc.Core;
 using Quorate.Auth;
+using Quorate.Diagnostics.Logging;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Http.Rpc;
 using Quorate.Http.Tls;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
-using Quorate.Replication.Requests;
-using Quorate.Server.Api.Calls;
+using Quorate.Replication;
+using Quorate.Replication.Running;
 using Quorate.Server.Api.Tenants;
-using Quorate.Server.Logging;
-using Quorate.Server.Operations;
 using Quorate.Server.Recording;
-using Quorate.Server.Replication;
+using Member = Quorate.Replication.Running.Member;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Calls;
 
 /// <summary>
 /// What all services need to handle a call: the caller's identity and permissions, the response header, and methods to propose
 /// writes and to wait for read barriers.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed partial class ServiceContext(IMember member, ApiOptions options)
+internal sealed class ServiceContext(Member member, ApiOptions options)
 {
     /// <summary>
     /// The bytes that a large read asks the memory budget to admit: twice what it needs while its rows are found and sent. The
@@ -42,7 +39,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     private LeaderLossNotifier? _leaderLoss;
     private int _endlessCalls;
 
-    public IMember Member => member;
+    public Member Member => member;
 
     /// <summary>The histograms of how long requests take, by their type and whether they have succeeded.</summary>
     public RequestTimes Times => _times;
@@ -353,7 +350,7 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     /// estimated size in the database, in bytes. Services call this before they validate the request, so NOSPACE takes precedence
     /// even over an empty key.
     /// </summary>
-    public void CheckQuota(long cost) => WriteRefusals.CheckQuota(member, cost);
+    public void CheckQuota(long cost) => member.CheckQuota(cost);
 
     internal void NoteStopping() => _stopping.Cancel();
 
@@ -446,5 +443,5 @@ public sealed partial class ServiceContext(IMember member, ApiOptions options)
     private void CountFailedRead(EtcdException error) =>
         (error.Kind == EtcdErrorKind.TimedOut ? member.Options.Metrics.SlowReads : member.Options.Metrics.FailedReads).Add();
 
-    private static int MaxReceiveBytesOf(IMember member) => member.Options.MaxRequestBytes + (512 * 1024);
+    private static int MaxReceiveBytesOf(Member member) => member.Options.MaxRequestBytes + (512 * 1024);
 }

@@ -1,12 +1,12 @@
 using System.Diagnostics;
+using Quorate.Diagnostics.Logging;
+using Quorate.Diagnostics.Text;
 using Quorate.Http.Callers;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 using Quorate.Replication.Applying;
-using Quorate.Server.Logging;
-using Quorate.Server.Operations;
 using Quorate.Server.Recording;
-using Quorate.Server.Replication;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Api.Calls;
 
@@ -14,7 +14,7 @@ namespace Quorate.Server.Api.Calls;
 internal static class SlowCallLog
 {
     /// <summary>Logs a call if it was slow, or if all calls are to be logged (spec 06 §12.6).</summary>
-    public static void LogIfSlow(ClientCall call, FinishedCall record, IMember member, ApiOptions options)
+    public static void LogIfSlow(ClientCall call, FinishedCall record, Member member, ApiOptions options)
     {
         TimeSpan took = record.Duration;
         if (took <= options.SlowCall && !options.LogsCalls)
@@ -55,10 +55,10 @@ internal static class SlowCallLog
     /// <summary>
     /// Whether a read that began at this <c>Stopwatch</c> timestamp has exceeded --warning-apply-duration, and should be logged.
     /// </summary>
-    public static bool IsSlowRead(IMember member, long start, out TimeSpan took) =>
+    public static bool IsSlowRead(Member member, long start, out TimeSpan took) =>
         (took = Stopwatch.GetElapsedTime(start)) > member.Options.WarningApplyDuration;
 
-    public static void LogSlowRead(IMember member, string prefix, TimeSpan took, string request, string response)
+    public static void LogSlowRead(Member member, string prefix, TimeSpan took, string request, string response)
     {
         member.Options.Metrics.SlowApplies.Add();
         Log(member, LogLevel.Warn, "apply request took too long", ("took", GoDuration.Format(took)),
@@ -66,6 +66,6 @@ internal static class SlowCallLog
             ("request", request), ("response", response));
     }
 
-    private static void Log(IMember member, LogLevel level, string message, params (string Key, object? Value)[] fields) =>
+    private static void Log(Member member, LogLevel level, string message, params (string Key, object? Value)[] fields) =>
         member.Options.Log?.Invoke(level, message, fields);
 }

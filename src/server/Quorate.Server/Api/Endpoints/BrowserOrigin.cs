@@ -2,7 +2,7 @@ using System.Net;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Net.Http.Headers;
 using Quorate.Http.Rpc;
-using Quorate.Transport;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Server.Api.Endpoints;
 

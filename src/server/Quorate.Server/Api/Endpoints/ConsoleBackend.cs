@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.AspNetCore.Http;
 using Quorate.Auth;
+using Quorate.Auth.Errors;
 using Quorate.Client;
 using Quorate.Fairness;
 using Quorate.Http.Rpc;

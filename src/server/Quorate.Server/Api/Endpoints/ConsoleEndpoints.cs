@@ -1,9 +1,9 @@
-using System.Text;
 using Microsoft.AspNetCore.Http;
 using Quorate.Auth;
+using Quorate.Auth.Errors;
 using Quorate.Http.Rpc;
 using Quorate.Http.Tls;
-using Quorate.Replication.Requests;
+using Quorate.Replication.Running;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Browser;
@@ -36,8 +36,7 @@ internal sealed class ConsoleEndpoints
         services.Options.Console == ConsoleMode.Off ? null : new ConsoleEndpoints(services, dispatcher, documents);
 
     /// <summary>
-    /// Handles a request for the console, or for /quorate/load, /quorate/revisions or /quorate/verdict. Returns false for any
-    /// other path.
+    /// Handles a request for the console, or for /quorate/load or /quorate/revisions. Returns false for any other path.
     /// </summary>
     public async Task<bool> TryHandleAsync(HttpContext context, string path)
     {
@@ -47,7 +46,7 @@ internal sealed class ConsoleEndpoints
             return true;
         }
 
-        if (path is not ("/quorate/revisions" or "/quorate/load" or "/quorate/verdict"))
+        if (path is not ("/quorate/revisions" or "/quorate/load"))
         {
             return await _pages.TryHandleAsync(context, path).ConfigureAwait(false);
         }
@@ -61,7 +60,7 @@ internal sealed class ConsoleEndpoints
         }
 
         AuthInfo? caller = await CallerAsync(context).ConfigureAwait(false);
-        if (_services.Member.Auth.IsEnabled && caller is null && !(path != "/quorate/verdict" && IsCertified(context)))
+        if (_services.Member.Auth.IsEnabled && caller is null && !IsCertified(context))
         {
             await HttpEndpoints.TextAsync(context, StatusCodes.Status401Unauthorized, "a user's token is needed\n")
                 .ConfigureAwait(false);
@@ -70,12 +69,7 @@ internal sealed class ConsoleEndpoints
 
         context.Response.ContentType = "application/json";
         context.Response.Headers.CacheControl = "no-store";
-        ReadOnlyMemory<byte> json = path switch
-        {
-            "/quorate/load" => _documents.LoadJson(caller),
-            "/quorate/verdict" => Encoding.UTF8.GetBytes(HealthVerdictJson.Of(_services.Member.Verdict).ToJsonString()),
-            _ => _documents.RevisionsJson(),
-        };
+        ReadOnlyMemory<byte> json = path == "/quorate/load" ? _documents.LoadJson(caller) : _documents.RevisionsJson();
         await context.Response.BodyWriter.WriteAsync(json, context.RequestAborted).ConfigureAwait(false);
         return true;
     }

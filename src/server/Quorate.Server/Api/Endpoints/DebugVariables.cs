@@ -1,8 +1,9 @@
 using System.Buffers;
 using System.Text.Json;
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Metrics;
 using Quorate.Raft;
-using Quorate.Server.Hosting;
+using Quorate.Raft.Replication;
 
 namespace Quorate.Server.Api.Endpoints;
 

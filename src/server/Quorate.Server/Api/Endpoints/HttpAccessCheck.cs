@@ -1,8 +1,9 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
+using Quorate.Diagnostics.Logging;
 using Quorate.Http.Rpc;
 using Quorate.Http.Tls;
-using Quorate.Server.Logging;
+using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Api.Endpoints;
 

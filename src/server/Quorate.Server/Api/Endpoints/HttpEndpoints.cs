@@ -1,21 +1,19 @@
 using System.Buffers;
-using System.ComponentModel;
 using System.IO.Compression;
 using System.Text;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
+using Quorate.Diagnostics.Logging;
 using Quorate.Protocol;
-using Quorate.Server.Api.Endpoints;
-using Quorate.Server.Logging;
-using Quorate.Server.Operations;
+using Quorate.Replication;
+using Quorate.Replication.Health;
 using Quorate.Server.Peers;
-using Quorate.Server.Replication;
+using Member = Quorate.Replication.Running.Member;
 
-namespace Quorate.Server.Api;
+namespace Quorate.Server.Api.Endpoints;
 
 /// <summary>The HTTP endpoints for health, metrics and versions on client and metrics URLs (spec 03 §8).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class HttpEndpoints(IMember member, MemberMetrics metrics)
+internal sealed class HttpEndpoints(Member member, MemberMetrics metrics)
 {
     /// <summary>
     /// The checks of /livez: etcd's serializable_read, and Quorate's check that the member's work makes progress. In /livez, the

@@ -10,9 +10,9 @@ using Quorate.Http.Listening;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
 using Quorate.Protocol.Json;
+using Quorate.Protocol.Transport;
 using Quorate.Protocol.Wire;
 using Quorate.Server.Api.Calls;
-using Quorate.Transport;
 
 namespace Quorate.Server.Api.Gateway;
 

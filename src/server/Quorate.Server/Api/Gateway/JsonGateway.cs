@@ -10,9 +10,9 @@ using Quorate.Fairness;
 using Quorate.Http.Http2;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
+using Quorate.Replication;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Services;
-using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api.Gateway;
 

@@ -1,8 +1,9 @@
 using System.Collections.Concurrent;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
+using Quorate.Diagnostics.Logging;
 using Quorate.Protocol;
-using Quorate.Server.Logging;
+using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Api.Gateway;
 

@@ -6,8 +6,10 @@ using Quorate.Http.Callers;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
-using Quorate.Server.Replication;
+using Quorate.Replication;
+using Quorate.Server.Api.Calls;
 using static Quorate.Protocol.Compare.Types;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Api.Locking;
 
@@ -48,7 +50,7 @@ internal sealed class Contender
     /// </summary>
     public ByteString? Value { get; init; }
 
-    private IMember Member => _services.Member;
+    private Member Member => _services.Member;
 
     /// <summary>
     /// Enters the queue and waits for the lock. Returns the write with which the call entered, and a revision at which it held

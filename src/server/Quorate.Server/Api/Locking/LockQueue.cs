@@ -2,11 +2,11 @@ using System.Text;
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Http.Callers;
-using Quorate.Mvcc;
 using Quorate.Mvcc.Reading;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
+using Quorate.Server.Api.Calls;
 using SortOrder = Quorate.Protocol.RangeRequest.Types.SortOrder;
 
 namespace Quorate.Server.Api.Locking;
@@ -25,7 +25,7 @@ internal sealed class LockQueue(ServiceContext services, ByteString name, Server
     /// </summary>
     public ByteString Prefix { get; } = ByteString.CopyFrom([.. name.Span, (byte)'/']);
 
-    public ByteString End => field ??= ByteString.CopyFrom(KeyRange.EndOfPrefix(Prefix.Span));
+    public ByteString End => field ??= ByteString.CopyFrom(KeyRanges.EndOfPrefix(Prefix.Span));
 
     /// <summary>Returns the key that all calls with this lease share.</summary>
     public ByteString KeyOf(long lease) => ByteString.CopyFrom(

@@ -2,8 +2,8 @@ using System.Diagnostics;
 using Grpc.Core;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
+using Quorate.Replication;
 using Quorate.Server.Api.Calls;
-using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api.Rpc;
 

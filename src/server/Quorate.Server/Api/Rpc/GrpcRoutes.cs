@@ -1,9 +1,9 @@
 using Google.Protobuf;
 using Quorate.Http.Rpc;
 using Quorate.Protocol;
+using Quorate.Replication;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Services;
-using Quorate.Server.Operations;
 
 namespace Quorate.Server.Api.Rpc;
 

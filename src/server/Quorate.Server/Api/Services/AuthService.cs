@@ -4,6 +4,7 @@ using Quorate.Auth;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Protocol;
+using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Api.Services;
 

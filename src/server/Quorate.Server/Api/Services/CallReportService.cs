@@ -7,6 +7,7 @@ using Quorate.Mvcc;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.Observing;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Recording;
 
 namespace Quorate.Server.Api.Services;

@@ -1,9 +1,9 @@
 using Grpc.Core;
 using Quorate.Http.Callers;
 using Quorate.Protocol;
+using Quorate.Protocol.Transport;
+using Quorate.Replication.Membership;
 using Quorate.Server.Api.Calls;
-using Quorate.Server.Hosting;
-using Quorate.Server.Membership;
 
 namespace Quorate.Server.Api.Services;
 

@@ -4,9 +4,10 @@ using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Quorate.Auth;
 using Quorate.Protocol.Observing;
+using Quorate.Replication.Health;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Browser;
 using Quorate.Server.Recording;
-using Quorate.Server.Replication;
 
 namespace Quorate.Server.Api.Services;
 

@@ -3,6 +3,7 @@ using Quorate.Auth;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol.Elections;
 using Quorate.Protocol.KeyValues;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Locking;
 
 namespace Quorate.Server.Api.Services;

@@ -1,7 +1,8 @@
 using Grpc.Core;
+using Quorate.Diagnostics.Logging;
 using Quorate.Protocol;
 using Quorate.Protocol.Health;
-using Quorate.Server.Logging;
+using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Api.Services;
 

@@ -1,12 +1,13 @@
 using System.Diagnostics;
 using Grpc.Core;
 using Quorate.Auth;
+using Quorate.Diagnostics.Metrics;
 using Quorate.Http.Rpc;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
+using Quorate.Replication;
 using Quorate.Replication.Applying;
 using Quorate.Server.Api.Calls;
-using Quorate.Server.Replication;
 
 namespace Quorate.Server.Api.Services;
 
@@ -17,8 +18,8 @@ namespace Quorate.Server.Api.Services;
 /// </summary>
 internal sealed class KvService(ServiceContext services) : KV.KVBase
 {
-    private readonly Operations.Metrics.Histogram _rangeTimes = services.Member.Options.Metrics.RangeTimes(true);
-    private readonly Operations.Metrics.Histogram _failedRangeTimes = services.Member.Options.Metrics.RangeTimes(false);
+    private readonly Histogram _rangeTimes = services.Member.Options.Metrics.RangeTimes(true);
+    private readonly Histogram _failedRangeTimes = services.Member.Options.Metrics.RangeTimes(false);
 
     public override async Task RangeStream(RangeRequest request, IServerStreamWriter<RangeStreamResponse> responseStream,
         ServerCallContext context)

@@ -5,7 +5,7 @@ using Quorate.Http.Rpc;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.Wire;
-using Quorate.Server.Replication;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Api.Services;
 
@@ -21,7 +21,7 @@ namespace Quorate.Server.Api.Services;
 /// <param name="previousBytes">
 /// The bytes of previous values in the earlier fragments, if this response continues a fragmented one; otherwise 0.
 /// </param>
-internal sealed class LazyWatchResponse(IMember member, WatchOutput output, PreviousValueReader? previous, int start = 0,
+internal sealed class LazyWatchResponse(Member member, WatchOutput output, PreviousValueReader? previous, int start = 0,
     long previousBytes = 0) : IOutgoingBody
 {
     /// <summary>The maximum number of events that one call of <see cref="AddEvents"/> adds.</summary>

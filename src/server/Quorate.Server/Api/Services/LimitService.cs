@@ -4,6 +4,7 @@ using Quorate.Auth;
 using Quorate.Mvcc;
 using Quorate.Protocol;
 using Quorate.Protocol.Tenants;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Tenants;
 
 namespace Quorate.Server.Api.Services;
@@ -199,7 +200,7 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
 
         return limit.IsOfPrefix
             ? view.PermissionsOf(caller.Username)
-                .MayRead(new KeyRange(limit.Subject.ToByteArray(), KeyRange.EndOfPrefix(limit.Subject.Span)))
+                .MayRead(new KeyRange(limit.Subject.ToByteArray(), KeyRanges.EndOfPrefix(limit.Subject.Span)))
             : limit.User == caller.Username;
     }
 }

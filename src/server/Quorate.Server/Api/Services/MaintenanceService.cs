@@ -2,18 +2,19 @@ using System.Diagnostics;
 using System.Security.Cryptography;
 using Google.Protobuf;
 using Grpc.Core;
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Text;
 using Quorate.Fairness;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
-using Quorate.Replication;
-using Quorate.Server.Logging;
-using Quorate.Server.Membership;
-using Quorate.Server.Replication;
+using Quorate.Replication.Membership;
+using Quorate.Replication.Running;
+using Quorate.Server.Api.Calls;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Api.Services;
 
@@ -48,7 +49,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
 
     public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context)
     {
-        IMember member = services.Member;
+        Member member = services.Member;
         bool isNew = member.Options.CompatVersion >= new Version(3, 6);
         var response = new StatusResponse
         {

@@ -1,7 +1,8 @@
 using Grpc.Core;
 using Quorate.Protocol;
+using Quorate.Protocol.Transport;
 using Quorate.Protocol.Verdicts;
-using Quorate.Server.Hosting;
+using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Api.Services;
 

@@ -1,10 +1,10 @@
 using Quorate.Protocol.Wire;
-using Quorate.Server.Replication;
+using Quorate.Replication.Running;
 
 namespace Quorate.Server.Api.Services;
 
 /// <summary>Encodes the header of a response, which is its first field, without creating a message.</summary>
-internal readonly struct ResponseHeaderEncoder(IMember member, long revision)
+internal readonly struct ResponseHeaderEncoder(Member member, long revision)
 {
     /// <summary>The maximum size of the encoded header in bytes: a tag, a length, and four numbers with their tags.</summary>
     public const int MaxSize = 2 + (4 * WireFieldWriter.MaxField);

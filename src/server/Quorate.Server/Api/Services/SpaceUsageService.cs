@@ -6,7 +6,8 @@ using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Mvcc;
 using Quorate.Protocol.SpaceUse;
-using Quorate.Server.Replication;
+using Quorate.Replication.Running;
+using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Api.Services;
 
@@ -26,7 +27,7 @@ internal sealed class SpaceUsageService(ServiceContext services) : Space.SpaceBa
 
     public override async Task<SpaceResponse> SpaceUsage(SpaceRequest request, ServerCallContext context)
     {
-        IMember member = services.Member;
+        Member member = services.Member;
         SpaceTally.Check(request);
         KeyRange whole = SpaceUsageScan.RangeOf(request);
         List<KeyRange> parts = member.Auth.ReadableParts(await services.CallerAsync(context).ConfigureAwait(false), whole);
@@ -47,7 +48,7 @@ internal sealed class SpaceUsageService(ServiceContext services) : Space.SpaceBa
 
     private async Task<SpaceResponse> ScanAsync(SpaceRequest request, List<KeyRange> parts, ServerCallContext context)
     {
-        IMember member = services.Member;
+        Member member = services.Member;
         if (context is ClientCall call)
         {
             // Besides its result, the scan holds one key at a time. Admission allows for the largest possible key, but only the

@@ -4,7 +4,8 @@ using Quorate.Fairness;
 using Quorate.Http.Rpc;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
-using Quorate.Server.Operations;
+using Quorate.Replication;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Recording;
 
 namespace Quorate.Server.Api.Services;

@@ -10,7 +10,7 @@ namespace Quorate.Server.Api.Tenants;
 /// </summary>
 internal sealed class KeyCountLimit(StoredLimit role, Keyspace keyspace) : ActiveLimit(role)
 {
-    private readonly KeyRange _range = new(role.Subject.ToByteArray(), KeyRange.EndOfPrefix(role.Subject.Span));
+    private readonly KeyRange _range = new(role.Subject.ToByteArray(), KeyRanges.EndOfPrefix(role.Subject.Span));
 
     /// <summary>For each key under the prefix, the number of puts that have reserved room and not yet released it.</summary>
     private readonly Dictionary<ByteString, int> _pending = [];

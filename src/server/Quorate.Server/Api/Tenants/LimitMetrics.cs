@@ -1,4 +1,4 @@
-using Quorate.Server.Operations.Metrics;
+using Quorate.Diagnostics.Metrics;
 
 namespace Quorate.Server.Api.Tenants;
 

@@ -11,7 +11,7 @@ namespace Quorate.Server.Api.Tenants;
 internal sealed class PrefixByteLimit(StoredLimit role, Keyspace keyspace, PrefixSizeScanRunner scans) : ActiveLimit(role)
 {
     private readonly Lock _lock = new();
-    private readonly KeyRange _range = new(role.Subject.ToByteArray(), KeyRange.EndOfPrefix(role.Subject.Span));
+    private readonly KeyRange _range = new(role.Subject.ToByteArray(), KeyRanges.EndOfPrefix(role.Subject.Span));
 
     /// <summary>
     /// The running scan, or else the last one. It is null before the first scan, and again after a snapshot has replaced the

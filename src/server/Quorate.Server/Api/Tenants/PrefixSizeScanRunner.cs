@@ -1,7 +1,7 @@
+using Quorate.Diagnostics.Logging;
 using Quorate.Fairness;
 using Quorate.Mvcc;
-using Quorate.Server.Logging;
-using Quorate.Server.Replication;
+using Quorate.Replication.Running;
 
 namespace Quorate.Server.Api.Tenants;
 
@@ -9,7 +9,7 @@ namespace Quorate.Server.Api.Tenants;
 /// Runs the scans that measure the size of prefixes, in turns of the fair scheduler. All scans together get the processor share
 /// of one caller.
 /// </summary>
-internal sealed class PrefixSizeScanRunner(IMember member)
+internal sealed class PrefixSizeScanRunner(Member member)
 {
     private static readonly TimeSpan s_longestWait = TimeSpan.FromSeconds(1);
 

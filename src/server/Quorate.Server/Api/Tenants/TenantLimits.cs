@@ -2,8 +2,8 @@ using System.Collections.Concurrent;
 using Grpc.Core;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
-using Quorate.Server.Replication;
 using Kind = Quorate.Protocol.Tenants.Limit.Types.Kind;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Api.Tenants;
 
@@ -19,7 +19,7 @@ namespace Quorate.Server.Api.Tenants;
 /// </remarks>
 internal sealed class TenantLimits
 {
-    private readonly IMember _member;
+    private readonly Member _member;
     private readonly PrefixSizeScanRunner _scans;
     private readonly UncertainWriteReservations _uncertain;
     private readonly Lock _loadLock = new();
@@ -33,7 +33,7 @@ internal sealed class TenantLimits
     private volatile LimitTable? _table;
     private bool _followsKeys;
 
-    public TenantLimits(IMember member)
+    public TenantLimits(Member member)
     {
         _member = member;
         _scans = new PrefixSizeScanRunner(member);

@@ -1,4 +1,4 @@
-using Quorate.Server.Replication;
+using Quorate.Replication.Running;
 
 namespace Quorate.Server.Api.Tenants;
 
@@ -7,7 +7,7 @@ namespace Quorate.Server.Api.Tenants;
 /// thread-safe.
 /// </summary>
 /// <param name="release">Releases the reservations, so that other requests can use that part of their limits.</param>
-internal sealed class UncertainWriteReservations(IMember member, Action<LimitReservation[]> release)
+internal sealed class UncertainWriteReservations(Member member, Action<LimitReservation[]> release)
 {
     private static readonly TimeSpan s_retryDelay = TimeSpan.FromSeconds(1);
 

@@ -1,6 +1,6 @@
 using Quorate.Auth;
 using Quorate.Protocol;
-using Member = Quorate.Server.Replication.Member;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Hosting.Certificates;
 

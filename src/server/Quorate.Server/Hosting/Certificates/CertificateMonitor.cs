@@ -1,5 +1,5 @@
 using Quorate.Diagnostics.Supervision;
-using Quorate.Server.Replication;
+using Quorate.Replication.Running;
 
 namespace Quorate.Server.Hosting.Certificates;
 

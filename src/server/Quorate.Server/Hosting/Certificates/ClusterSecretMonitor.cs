@@ -1,10 +1,10 @@
+using Quorate.Diagnostics.Logging;
 using Quorate.Http.Tls;
+using Quorate.Protocol.Transport.Issuing;
+using Quorate.Protocol.Transport.Tls;
 using Quorate.Protocol.Verdicts;
+using Quorate.Replication.Running;
 using Quorate.Server.Hosting.Flags;
-using Quorate.Server.Logging;
-using Quorate.Server.Replication;
-using Quorate.Transport.Issuing;
-using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Hosting.Certificates;
 

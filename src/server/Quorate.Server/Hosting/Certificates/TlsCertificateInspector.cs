@@ -1,9 +1,8 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Http.Tls;
-using Quorate.Server.Security;
-using Quorate.Transport.Issuing;
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.Issuing;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Server.Hosting.Certificates;
 

@@ -1,4 +1,4 @@
-using Quorate.Transport.Tls;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Server.Hosting.Certificates;
 

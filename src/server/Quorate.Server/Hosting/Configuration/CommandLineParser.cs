@@ -1,3 +1,4 @@
+using Quorate.Diagnostics.Settings;
 using Quorate.Server.Hosting.Flags;
 
 namespace Quorate.Server.Hosting.Configuration;

@@ -1,5 +1,6 @@
 using System.Globalization;
-using Quorate.Protocol;
+using Quorate.Diagnostics.Settings;
+using Quorate.Protocol.GoSyntax;
 using Quorate.Server.Hosting.Flags;
 using YamlDotNet.Core;
 

@@ -1,3 +1,4 @@
+using Quorate.Diagnostics.Logging;
 using Quorate.Server.Hosting.Flags;
 
 namespace Quorate.Server.Hosting.Configuration;

@@ -1,7 +1,4 @@
-using System.ComponentModel;
-
-namespace Quorate.Server.Hosting;
+namespace Quorate.Server.Hosting.Configuration;
 
 /// <summary>The command line requests the help text.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class HelpException() : Exception("help requested");
+internal sealed class HelpException() : Exception("help requested");

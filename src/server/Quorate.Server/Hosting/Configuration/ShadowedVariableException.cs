@@ -1,13 +1,10 @@
-using System.ComponentModel;
-
-namespace Quorate.Server.Hosting;
+namespace Quorate.Server.Hosting.Configuration;
 
 /// <summary>
 /// A setting that Go etcd has was given both as a flag and as an environment variable. That is an error even if the values are
 /// equal (spec 06 §2).
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class ShadowedVariableException(string variable) : Exception(
+internal sealed class ShadowedVariableException(string variable) : Exception(
     "conflicting environment variable is shadowed by corresponding command-line flag "
     + "(either unset environment variable or disable flag))")
 {

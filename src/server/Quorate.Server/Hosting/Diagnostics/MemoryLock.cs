@@ -1,5 +1,5 @@
 using System.Runtime.InteropServices;
-using Quorate.Server.Logging;
+using Quorate.Diagnostics.Logging;
 
 namespace Quorate.Server.Hosting.Diagnostics;
 

@@ -3,12 +3,12 @@ using OpenTelemetry.Exporter;
 using OpenTelemetry.Resources;
 using OpenTelemetry.Trace;
 using Quorate.Client.Connections;
+using Quorate.Diagnostics.Logging;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Proxies;
+using Quorate.Protocol.Transport.Tls;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Hosting.Flags;
-using Quorate.Server.Logging;
-using Quorate.Transport;
-using Quorate.Transport.Proxies;
-using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Hosting.Diagnostics;
 

@@ -2,11 +2,12 @@ using System.Globalization;
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
+using Quorate.Diagnostics.Logging;
+using Quorate.Protocol;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Proxies;
+using Quorate.Replication.Membership;
 using Quorate.Server.Hosting.Flags;
-using Quorate.Server.Logging;
-using Quorate.Server.Membership;
-using Quorate.Transport;
-using Quorate.Transport.Proxies;
 
 namespace Quorate.Server.Hosting.Discovery;
 
@@ -18,7 +19,7 @@ namespace Quorate.Server.Hosting.Discovery;
 internal sealed class DiscoveryClient(string name, ClusteringFlags clustering, EtcdLog log) : IAsyncDisposable
 {
     private const string Registry = "/_etcd/registry/";
-    private const int MaxBackoffSeconds = 256;
+    private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(256);
 
     private readonly DiscoveryFlags _flags = clustering.Discovery;
     private readonly EtcdClient _client = new(ToOptions(clustering.Discovery, log));
@@ -118,7 +119,7 @@ internal sealed class DiscoveryClient(string name, ClusteringFlags clustering, E
     /// </summary>
     private async Task<T> RetryAsync<T>(Func<Task<T>> request, string what, CancellationToken cancellation)
     {
-        for (int seconds = 2; ; seconds = Math.Min(seconds * 2, MaxBackoffSeconds))
+        for (TimeSpan pause = TimeSpan.FromSeconds(2); ; pause = DoublingPause.After(pause, s_longestPause))
         {
             try
             {
@@ -127,14 +128,14 @@ internal sealed class DiscoveryClient(string name, ClusteringFlags clustering, E
             catch (EtcdException error) when (error.Code != StatusCode.PermissionDenied)
             {
                 log.Warn($"failed to {what}", ("endpoint", _flags.Endpoints.Text), ("error", error.Message),
-                    ("retry-after", TimeSpan.FromSeconds(seconds)));
+                    ("retry-after", pause));
             }
             catch (EtcdException error)
             {
                 throw new IOException($"failed to join discovery cluster ({error.Message})", error);
             }
 
-            await Task.Delay(TimeSpan.FromSeconds(seconds), cancellation).ConfigureAwait(false);
+            await Task.Delay(pause, cancellation).ConfigureAwait(false);
         }
     }
 }

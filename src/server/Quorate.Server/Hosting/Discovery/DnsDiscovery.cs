@@ -2,9 +2,10 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using DnsClient;
+using Quorate.Diagnostics.Logging;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.NameResolution;
 using Quorate.Server.Hosting.Flags;
-using Quorate.Server.Logging;
-using Quorate.Transport.NameResolution;
 
 namespace Quorate.Server.Hosting.Discovery;
 

@@ -1,3 +1,5 @@
+using Quorate.Protocol.Transport;
+
 namespace Quorate.Server.Hosting.Flags;
 
 /// <summary>The flags for forming a cluster, for elections and for automatic compaction.</summary>

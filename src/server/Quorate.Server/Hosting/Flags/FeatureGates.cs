@@ -1,12 +1,9 @@
-using System.ComponentModel;
-using Quorate.Protocol;
-using Quorate.Server.Hosting.Flags;
+using Quorate.Protocol.GoSyntax;
 
-namespace Quorate.Server.Hosting;
+namespace Quorate.Server.Hosting.Flags;
 
 /// <summary>Feature gates: switches for single features (spec 06 §5).</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class FeatureGates
+internal sealed class FeatureGates
 {
     private const string AllAlpha = nameof(AllAlpha);
     private const string AllBeta = nameof(AllBeta);

@@ -1,3 +1,5 @@
+using Quorate.Protocol.Transport;
+
 namespace Quorate.Server.Hosting.Flags;
 
 /// <summary>A flag with the text that was configured for it.</summary>

@@ -1,4 +1,5 @@
 using Quorate.Protocol.GoSyntax;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Server.Hosting.Flags;
 

@@ -1,5 +1,5 @@
-using Quorate.Protocol;
-using Quorate.Transport;
+using Quorate.Protocol.GoSyntax;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Server.Hosting.Flags;
 

@@ -1,4 +1,4 @@
-using Quorate.Protocol;
+using Quorate.Protocol.GoSyntax;
 
 namespace Quorate.Server.Hosting.Flags;
 

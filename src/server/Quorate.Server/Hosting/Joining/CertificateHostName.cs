@@ -1,6 +1,7 @@
 using System.Net;
-using Quorate.Server.Security;
-using Quorate.Transport.Tls;
+using Quorate.Http.Tls;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Server.Hosting.Joining;
 

@@ -2,12 +2,13 @@ using System.Net;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Hosting;
+using Quorate.Diagnostics.Logging;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
+using Quorate.Protocol.Transport;
 using Quorate.Replication.Joining;
-using Quorate.Server.Logging;
-using Quorate.Server.Security;
+using Quorate.Server.Hosting.Settings;
 
 namespace Quorate.Server.Hosting.Joining;
 

@@ -3,8 +3,7 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Http.Tls;
 using Quorate.Protocol;
 using Quorate.Replication.Joining;
-using Quorate.Server.Api;
-using Quorate.Server.Security;
+using Quorate.Server.Api.Endpoints;
 
 namespace Quorate.Server.Hosting.Joining;
 

@@ -7,14 +7,14 @@ using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.Client.Members;
 using Quorate.Protocol;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Issuing;
+using Quorate.Protocol.Transport.NameResolution;
+using Quorate.Protocol.Transport.Tls;
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Joining;
+using Quorate.Replication.Membership;
 using Quorate.Server.Hosting.Flags;
-using Quorate.Server.Membership;
-using Quorate.Transport;
-using Quorate.Transport.Issuing;
-using Quorate.Transport.NameResolution;
-using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Hosting.Joining;
 

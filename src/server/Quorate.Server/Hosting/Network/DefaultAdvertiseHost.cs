@@ -1,8 +1,10 @@
 using System.Net;
 using System.Net.Sockets;
+using Quorate.Diagnostics.Logging;
+using Quorate.Protocol.Transport;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Hosting.Joining;
-using Quorate.Server.Logging;
+using Quorate.Server.Hosting.Settings;
 
 namespace Quorate.Server.Hosting.Network;
 

@@ -1,10 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
+using Quorate.Diagnostics.Logging;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.NameResolution;
+using Quorate.Protocol.Transport.Tls;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Hosting.Joining;
-using Quorate.Server.Logging;
-using Quorate.Transport.NameResolution;
-using Quorate.Transport.Tls;
+using Quorate.Server.Hosting.Settings;
 
 namespace Quorate.Server.Hosting.Network;
 

@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
-using Quorate.Server.Api;
+using Quorate.Protocol.Transport;
 using Quorate.Server.Api.Endpoints;
 using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Peers;

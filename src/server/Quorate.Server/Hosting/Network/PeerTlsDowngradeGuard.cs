@@ -1,4 +1,6 @@
+using Quorate.Protocol.Transport;
 using Quorate.Replication.Membership;
+using Quorate.Server.Hosting.Settings;
 using Quorate.Server.Replication;
 
 namespace Quorate.Server.Hosting.Network;
@@ -18,7 +20,7 @@ internal sealed class PeerTlsDowngradeGuard(EtcdOptions given)
     /// <exception cref="BootstrapException">The member must not start.</exception>
     public void Check(IReadOnlyList<string> stored, IReadOnlyList<EtcdUrl> listeners)
     {
-        if (given.Security.Secret.IsUsed || listeners.Any(url => url.IsTls) || !stored.Any(Transport.ClientEndpoint.IsHttps))
+        if (given.Security.Secret.IsUsed || listeners.Any(url => url.IsTls) || !stored.Any(ClientEndpoint.IsHttps))
         {
             return;
         }

@@ -1,13 +1,13 @@
 using System.Net;
 using System.Net.Sockets;
+using Quorate.Diagnostics.Logging;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Tls;
 using Quorate.Server.Hosting.Flags;
-using Quorate.Server.Logging;
+using Quorate.Server.Hosting.Settings;
 using Quorate.Server.Peers;
-using Quorate.Server.Security;
-using Quorate.Transport;
-using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Hosting.Network;
 

@@ -1,4 +1,6 @@
+using Quorate.Protocol.Transport;
 using Quorate.Replication.Membership;
+using Quorate.Server.Hosting.Settings;
 
 namespace Quorate.Server.Hosting.Network;
 

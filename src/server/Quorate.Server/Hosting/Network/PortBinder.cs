@@ -1,8 +1,9 @@
+using Quorate.Diagnostics.Logging;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
+using Quorate.Protocol.Transport;
 using Quorate.Server.Hosting.Flags;
-using Quorate.Server.Logging;
-using Quorate.Server.Security;
+using Quorate.Server.Hosting.Settings;
 
 namespace Quorate.Server.Hosting.Network;
 

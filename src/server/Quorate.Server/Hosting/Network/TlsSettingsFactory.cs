@@ -1,15 +1,15 @@
 using System.Security.Authentication;
 using Quorate.Client.Connections;
+using Quorate.Diagnostics.Logging;
 using Quorate.Http.Tls;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Issuing;
+using Quorate.Protocol.Transport.Tls;
+using Quorate.Replication.Running;
 using Quorate.Server.Hosting.Certificates;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Hosting.Settings;
-using Quorate.Server.Logging;
-using Quorate.Server.Replication;
-using Quorate.Server.Security;
 using Quorate.Storage.Files;
-using Quorate.Transport.Issuing;
-using Quorate.Transport.Tls;
 
 namespace Quorate.Server.Hosting.Network;
 

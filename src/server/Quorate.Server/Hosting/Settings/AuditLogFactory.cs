@@ -1,6 +1,5 @@
 using Quorate.Diagnostics.Logging;
 using Quorate.Server.Hosting.Flags;
-using Quorate.Server.Logging;
 using Quorate.Server.Recording;
 
 namespace Quorate.Server.Hosting.Settings;

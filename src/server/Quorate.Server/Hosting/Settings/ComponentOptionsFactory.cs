@@ -1,14 +1,18 @@
+using Quorate.Diagnostics.Logging;
+using Quorate.Diagnostics.Text;
+using Quorate.Diagnostics.Urls;
 using Quorate.Http.Http2;
+using Quorate.Protocol.Transport;
+using Quorate.Replication;
+using Quorate.Replication.Background;
+using Quorate.Replication.Background.Compaction;
 using Quorate.Replication.Health;
 using Quorate.Replication.Joining;
 using Quorate.Replication.Membership;
-using Quorate.Server.Api;
+using Quorate.Replication.Starting;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Browser;
 using Quorate.Server.Hosting.Flags;
-using Quorate.Server.Logging;
-using Quorate.Server.Operations;
-using Quorate.Server.Operations.Compaction;
-using Quorate.Server.Replication;
 
 namespace Quorate.Server.Hosting.Settings;
 
@@ -166,7 +170,7 @@ internal static class ComponentOptionsFactory
     {
         try
         {
-            return EtcdOptions.ParseCluster(options.InitialCluster);
+            return InitialCluster.Parse(options.InitialCluster);
         }
         catch (OptionsException error)
         {

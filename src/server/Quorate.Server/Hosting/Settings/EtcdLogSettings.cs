@@ -1,14 +1,11 @@
-using System.ComponentModel;
 using Quorate.Diagnostics.Logging;
-using Quorate.Server.Hosting;
+using Quorate.Diagnostics.Settings;
 using Quorate.Server.Hosting.Flags;
-using Quorate.Server.Hosting.Settings;
 
-namespace Quorate.Server.Logging;
+namespace Quorate.Server.Hosting.Settings;
 
 /// <summary>Opens the log that is configured in a server's settings.</summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public static class EtcdLogSettings
+internal static class EtcdLogSettings
 {
     extension(EtcdLog)
     {

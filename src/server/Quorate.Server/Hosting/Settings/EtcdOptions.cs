@@ -1,21 +1,20 @@
-using System.ComponentModel;
 using System.Net;
+using Quorate.Diagnostics.Logging;
+using Quorate.Diagnostics.Settings;
+using Quorate.Protocol.Transport;
 using Quorate.Replication.Membership;
 using Quorate.Server.Hosting.Configuration;
 using Quorate.Server.Hosting.Flags;
-using Quorate.Server.Hosting.Settings;
-using Quorate.Server.Logging;
 using Quorate.Storage.Files;
 
-namespace Quorate.Server.Hosting;
+namespace Quorate.Server.Hosting.Settings;
 
 /// <summary>
 /// The settings of a server. They come from a command line and the environment (<see cref="FromCommandLine"/>), from a file, or
 /// from a program that embeds a member. The constructor parses them once, and the server reads the typed groups of flags. The
 /// methods that take the name of a flag remain for other programs.
 /// </summary>
-[EditorBrowsable(EditorBrowsableState.Never)]
-public sealed class EtcdOptions
+internal sealed class EtcdOptions
 {
     private readonly Dictionary<string, string> _values;
     private readonly ServerFlags _flags;
@@ -190,31 +189,12 @@ public sealed class EtcdOptions
                 $"{(secret.IsSet ? $"--{secret.Name}" : secret.Definition.Variable)} is empty; give it the path of the file");
     }
 
-    /// <inheritdoc cref="Replication.InitialCluster.Parse"/>
-    public static IReadOnlyList<(string Name, IReadOnlyList<string> PeerUrls)> ParseCluster(string text) =>
-        Replication.InitialCluster.Parse(text);
+    /// <summary>The texts of the flags that were given, by their names without leading hyphens.</summary>
+    public IReadOnlyDictionary<string, string> Values => _values;
 
     /// <summary>Throws an <see cref="OptionsException"/> if the settings contradict each other.</summary>
     /// <param name="log">Receives warnings about valid but questionable settings.</param>
     public void Validate(EtcdLog? log = null) => new OptionsValidator(this, log).ValidateAll();
-
-    /// <summary>Whether the flag with this name, without leading hyphens, was given a value.</summary>
-    public bool IsSet(string name) => _values.ContainsKey(name);
-
-    public string Text(string name) => _values.TryGetValue(name, out string? value) ? value : ServerFlags.ByName[name].Default;
-
-    public bool Boolean(string name) => FlagValueParser.ToBoolean(Text(name));
-
-    public long Integer(string name) => FlagValueParser.ToInteger(ServerFlags.ByName[name].ToPlain(Text(name)));
-
-    public TimeSpan Duration(string name) => FlagValueParser.ToDuration(Text(name));
-
-    /// <summary>Returns a duration, or <paramref name="whenZero"/> if it is not above zero.</summary>
-    public TimeSpan Duration(string name, TimeSpan whenZero) => Duration(name) is { Ticks: > 0 } value ? value : whenZero;
-
-    public IReadOnlyList<EtcdUrl> Urls(string name) => FlagValueParser.ToUrls(Text(name), ServerFlags.ByName[name].Default);
-
-    public IReadOnlyList<string> List(string name) => FlagValueParser.ToList(Text(name));
 
     /// <summary>
     /// Appends to an error message the file and line at which the relevant flags are set: those that are passed, and those that

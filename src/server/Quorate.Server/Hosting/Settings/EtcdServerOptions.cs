@@ -1,10 +1,11 @@
 using System.Globalization;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Quorate.Diagnostics.Logging;
+using Quorate.Replication;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Hosting.Settings;
-using Quorate.Server.Logging;
-using LogLevel = Quorate.Server.Logging.LogLevel;
+using LogLevel = Quorate.Diagnostics.Logging.LogLevel;
 
 namespace Quorate.Server.Hosting;
 
@@ -85,7 +86,7 @@ public sealed class EtcdServerOptions
     /// <summary>Creates the member's logger, with the category "Quorate.Server".</summary>
     public ILoggerFactory LoggerFactory { get; set; } = NullLoggerFactory.Instance;
 
-    /// <inheritdoc cref="Replication.MemberOptions.LeaseTime"/>
+    /// <inheritdoc cref="MemberOptions.LeaseTime"/>
     internal TimeProvider? LeaseTime { get; set; }
 
     /// <exception cref="ArgumentException">A flag has an unknown name or an invalid value.</exception>

@@ -1,8 +1,9 @@
 using System.Net;
+using Quorate.Diagnostics.Logging;
+using Quorate.Diagnostics.Text;
+using Quorate.Protocol.Transport;
+using Quorate.Replication.Background.Compaction;
 using Quorate.Server.Hosting.Flags;
-using Quorate.Server.Logging;
-using Quorate.Server.Operations;
-using Quorate.Server.Operations.Compaction;
 
 namespace Quorate.Server.Hosting.Settings;
 

@@ -1,7 +1,8 @@
 using System.Net;
 using System.Net.NetworkInformation;
+using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Issuing;
 using Quorate.Server.Hosting.Flags;
-using Quorate.Transport.Issuing;
 
 namespace Quorate.Server.Hosting.Settings;
 

@@ -1,6 +1,6 @@
+using Quorate.Diagnostics.Logging;
 using Quorate.Replication.Joining;
-using Quorate.Server.Logging;
-using Quorate.Server.Replication;
+using Quorate.Replication.Starting;
 using Quorate.Storage.Files;
 
 namespace Quorate.Server.Hosting.Startup;

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
+using Quorate.Replication.Membership;
 using Quorate.Server.Api.Services;
-using Quorate.Server.Membership;
 
 namespace Quorate.Server.Hosting.Startup;
 

@@ -1,7 +1,7 @@
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Text;
 using Quorate.Server.Hosting.Flags;
-using Quorate.Server.Logging;
-using Quorate.Server.Operations;
+using Quorate.Server.Hosting.Settings;
 
 namespace Quorate.Server.Hosting.Startup;
 

@@ -1,10 +1,10 @@
 using System.Runtime.InteropServices;
+using Quorate.Diagnostics.Logging;
+using Quorate.Replication.Background.Compaction;
+using Quorate.Replication.Membership;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Hosting.Settings;
-using Quorate.Server.Logging;
-using Quorate.Server.Membership;
-using Quorate.Server.Operations.Compaction;
 
 namespace Quorate.Server.Hosting.Startup;
 

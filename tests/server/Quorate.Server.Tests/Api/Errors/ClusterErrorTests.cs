@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Quorate.Protocol;
+using Quorate.Raft.Messages;
 using static Quorate.Server.Tests.Api.Calls;
 
 namespace Quorate.Server.Tests.Api.Errors;
@@ -107,7 +108,7 @@ public sealed class ClusterErrorTests
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember leader = cluster.Leader, follower = cluster.Machines.First(machine => machine != leader);
-        cluster.Loses = message => message.Type == Raft.MessageType.HeartbeatResp && message.To == leader.Running.Id;
+        cluster.Loses = message => message.Type == MessageType.HeartbeatResp && message.To == leader.Running.Id;
         Task<(int, string)> lookUp = Call(leader, LookUp, new LeaseTimeToLiveRequest { ID = 1 });
         cluster.Settle();
         cluster.Wait(leader.Running.MoveLeaderAsync(follower.Running.Id, CancellationToken.None));

@@ -4,7 +4,6 @@ using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
 using Quorate.Protocol.Locks;
-using Quorate.Server.Api;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Tests.Api.Http2;

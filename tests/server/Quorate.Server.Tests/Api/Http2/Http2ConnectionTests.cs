@@ -200,7 +200,7 @@ public sealed class Http2ConnectionTests(Http2ConnectionTests.Running running) :
 
     public sealed class Running : IAsyncLifetime
     {
-        public TestServer Server { get; private set; } = null!;
+        internal TestServer Server { get; private set; } = null!;
 
         public async ValueTask InitializeAsync() => Server = await TestServer.StartAsync();
 

@@ -1,5 +1,6 @@
 using Quorate.Protocol;
-using Quorate.Server.Api;
+using Quorate.Raft.Messages;
+using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Tenants;
 using static Quorate.Server.Tests.Api.Calls;
 
@@ -84,7 +85,7 @@ public sealed class TenantLimitsTests
     {
         Set("keys=1:/a/");
         using var cancellation = new CancellationTokenSource();
-        _cluster.Loses = message => message.Type == Raft.MessageType.Prop;
+        _cluster.Loses = message => message.Type == MessageType.Prop;
         Task<object> lost = Begin(Put("/a/1"), cancellation.Token);
         _cluster.Settle();
         cancellation.Cancel();
@@ -100,7 +101,7 @@ public sealed class TenantLimitsTests
     public void A_put_that_timed_out_counts_towards_a_tenants_maximum_key_count_while_it_may_still_be_applied()
     {
         Set("keys=1:/a/");
-        _cluster.Loses = message => message.Type == Raft.MessageType.Prop;
+        _cluster.Loses = message => message.Type == MessageType.Prop;
         Task<object> lost = Begin(Put("/a/1"));
         Assert.Equal(EtcdErrorKind.TimedOut, Assert.Throws<EtcdException>(() => _cluster.Wait(lost)).Kind);
         _cluster.Loses = null;
@@ -114,7 +115,7 @@ public sealed class TenantLimitsTests
     {
         Set("keys=2:/a/");
         Assert.True(Passes(Put("/a/1")));
-        _cluster.Loses = message => message.Type == Raft.MessageType.Prop;
+        _cluster.Loses = message => message.Type == MessageType.Prop;
         _ = Begin(Put("/a/1"));
         _cluster.Settle();
         var delete = new InternalRaftRequest { DeleteRange = new DeleteRangeRequest { Key = Bytes("/a/1") } };

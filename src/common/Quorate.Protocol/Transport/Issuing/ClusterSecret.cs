@@ -1,0 +1,92 @@
+using System.Globalization;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using Quorate.Protocol.Transport.Tls;
+
+namespace Quorate.Protocol.Transport.Issuing;
+
+/// <summary>The CAs of a cluster with their keys: one for the peer port, and one for both ends of the client port.</summary>
+/// <param name="family">A random name that stays the same through all rotations. It is not confidential.</param>
+/// <param name="generation">1 for a new secret, and one more after each rotation.</param>
+internal sealed class ClusterSecret(string family, int generation, CertificateAuthority peers, CertificateAuthority clients)
+{
+    private const string Kind = "cluster secret";
+    private const string FamilySection = "family";
+    private const string GenerationSection = "generation";
+    private const string PeerSection = "peer-ca";
+    private const string ClientSection = "client-ca";
+    private const int NameLength = 12;
+
+    public string Family => family;
+
+    public int Generation => generation;
+
+    public CertificateAuthority Peers => peers;
+
+    public CertificateAuthority Clients => clients;
+
+    /// <summary>
+    /// A short hash that distinguishes two secrets of the same generation, which exist if one secret was rotated twice
+    /// independently.
+    /// </summary>
+    public string Fingerprint => peers.Certificate.GetCertHashString(HashAlgorithmName.SHA256)[..NameLength].ToLowerInvariant();
+
+    /// <summary>
+    /// Whether the secret still trusts previous CAs: those from before a rotation, or those that a running cluster used before it
+    /// got a secret.
+    /// </summary>
+    public bool TrustsPrevious => peers.Previous.Count + clients.Previous.Count > 0;
+
+    private int OldestTrusted => TrustsPrevious ? generation - 1 : generation;
+
+    /// <summary>Creates a secret, which also trusts the given CAs of a running cluster until they are retired.</summary>
+    public static ClusterSecret Create(DateTimeOffset now, TimeSpan lifetime, X509Certificate2Collection peerCas,
+        X509Certificate2Collection clientCas) => new(CreateName(), 1,
+        CertificateAuthority.Create(NameCa("peer"), now, lifetime, peerCas),
+        CertificateAuthority.Create(NameCa("client"), now, lifetime, clientCas));
+
+    /// <summary>
+    /// Opens a secret file that is reloaded when it changes, so that rotations take effect. A replacement is refused if it is
+    /// another cluster's secret, or an older one that would bring back trust in retired CAs.
+    /// </summary>
+    /// <exception cref="IOException">The file is unreadable or invalid.</exception>
+    public static ReloadingFile<ClusterSecret> Open(string path) => new(path, (content, last) =>
+    {
+        ClusterSecret secret = Parse(new SectionedPemFile(path, content, Kind));
+        if (last is null || (last.Family == secret.Family && secret.OldestTrusted >= last.OldestTrusted))
+        {
+            return secret;
+        }
+
+        string what = last.Family == secret.Family ? "an older secret with retired CAs" : "the secret of another cluster";
+        throw new PemException($"{path} now holds {what}, which takes effect only at a restart");
+    });
+
+    /// <summary>Returns the next secret, which has new keys and still trusts the CAs of this one.</summary>
+    public ClusterSecret Rotate(DateTimeOffset now, TimeSpan lifetime) => new(family, generation + 1,
+        CertificateAuthority.Create(NameCa("peer"), now, lifetime, [peers.Certificate], signer: peers),
+        CertificateAuthority.Create(NameCa("client"), now, lifetime, [clients.Certificate], signer: clients));
+
+    /// <summary>Returns this secret without its previous CAs.</summary>
+    public ClusterSecret Retire() => new(family, generation, peers.WithoutPrevious(), clients.WithoutPrevious());
+
+    /// <summary>Returns the content of the file, with the private keys.</summary>
+    public string Export() => SectionedPemFile.Write(Kind, "Whoever can read this file controls the cluster.",
+    [
+        (FamilySection, family), (GenerationSection, generation.ToString(CultureInfo.InvariantCulture)),
+        .. peers.ToSections(PeerSection), .. clients.ToSections(ClientSection),
+    ]);
+
+    private static ClusterSecret Parse(SectionedPemFile file) => new(
+        file.Text(FamilySection) is { Length: NameLength } name ? name : throw file.Damaged(FamilySection),
+        int.TryParse(file.Text(GenerationSection), CultureInfo.InvariantCulture, out int number) && number > 0 ? number
+            : throw file.Damaged(GenerationSection),
+        CertificateAuthority.Read(file, PeerSection), CertificateAuthority.Read(file, ClientSection));
+
+    private static string CreateName() => RandomNumberGenerator.GetHexString(NameLength, lowercase: true);
+
+    /// <summary>
+    /// Returns a unique name for a new CA, because some TLS libraries try only one of several issuers with the same name.
+    /// </summary>
+    private static string NameCa(string port) => $"Quorate {port} CA {CreateName()}";
+}
