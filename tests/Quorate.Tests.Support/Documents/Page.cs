@@ -8,7 +8,7 @@ namespace Quorate.Tests.Support.Documents;
 /// The variables that code blocks in the documentation use without declaring them. A block may declare its own variable with the
 /// same name.
 /// </summary>
-internal static class Page
+public static class Page
 {
     private static readonly AsyncLocal<BlockContext?> s_current = new();
 

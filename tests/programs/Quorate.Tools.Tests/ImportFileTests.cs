@@ -174,5 +174,5 @@ public sealed class ImportFileTests
 
     private static ImportFile Parse(string text, Encoding encoding) =>
         ImportParser.Parse(new MemoryStream(encoding.GetBytes(
-            (encoding is UTF8Encoding || text.StartsWith('\ufeff') ? "" : "\ufeff") + text.Replace('\'', '"'))));
+            (encoding is UnicodeEncoding && !text.StartsWith('\ufeff') ? "\ufeff" : "") + text.Replace('\'', '"'))));
 }
