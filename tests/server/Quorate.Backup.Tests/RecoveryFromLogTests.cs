@@ -129,5 +129,9 @@ public sealed class RecoveryFromLogTests : IDisposable
         {
             Assert.Equal(number + 2, await client.PutAsync($"key{number}", "value"));
         }
+
+        // Snapshots are saved in the background. Without one, a member would simply replay its log into an empty database.
+        await Eventually.HoldsAsync(() =>
+            _snapshotCount != "5" || Directory.GetFiles($"{_folder}/{name}/member/snap", "*.snap").Length > 0);
     }
 }

@@ -58,7 +58,7 @@ public sealed class OperatorLogTests
         ClusterMember[] followers = [.. cluster.Members.Where(member => member != leader)];
         Ctl ctl = Ctl.To(leader) with { Options = ["--command-timeout=30s", "--dial-timeout=30s"] };
 
-        // A follower that misses a few hundred entries needs a snapshot, because the log is compacted by then.
+        // A follower that misses a few hundred entries needs a snapshot, once the leader has saved one and compacted its log.
         await followers[0].KillAsync();
         string before = followers[0].Program!.Output;
         using (var connection = new Connection(leader))
@@ -73,6 +73,7 @@ public sealed class OperatorLogTests
             }
         }
 
+        await Eventually.HoldsAsync(() => leader.Program!.Output.Contains("saved snapshot to disk", StringComparison.Ordinal));
         followers[0].Restart();
         await cluster.HealthyAsync();
         await ctl.RunAsync("compact", "20", "--physical");

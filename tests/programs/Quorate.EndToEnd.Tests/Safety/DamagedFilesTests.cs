@@ -24,6 +24,9 @@ public sealed class DamagedFilesTests
         await load.MoreAsync(300);
         ClusterMember member = cluster.Members[1];
         string database = Path.Combine(member.DataDirectory, "member", "snap", "db");
+
+        // Until it has saved a snapshot, a member can replay its log instead of fetching a database.
+        await Eventually.HoldsAsync(() => Directory.GetFiles(Path.GetDirectoryName(database)!, "*.snap").Length > 0);
         Func<string, Task>[] damages = [FlipMarksAsync, RemoveAsync, path => TruncateAsync(path, 20_000)];
         foreach (Func<string, Task> damage in damages)
         {
