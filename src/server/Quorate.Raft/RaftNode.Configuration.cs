@@ -18,32 +18,19 @@ internal sealed partial class RaftNode
     /// Returns the reason why a change is not allowed in the present configuration, or null if it is allowed. The leader calls
     /// this just before it appends the change, when all earlier changes are applied. Set by the host.
     /// </summary>
-    public Func<ConfChangeV2, string?> ConfChangeRefusal { get; set; } = _ => null;
+    public Func<ConfChange, string?> ConfChangeRefusal { get; set; } = _ => null;
 
     /// <summary>
     /// Applies a committed configuration change and returns the new configuration. The host calls this for every such entry, in
     /// the order of the log, before it reports the entry through <see cref="Applied"/>. For a change that the host refuses, it
     /// passes the node id 0.
     /// </summary>
-    public ConfState ApplyConfChange(ConfChangeV2 change)
+    public ConfState ApplyConfChange(ConfChange change)
     {
         _configuration = _configuration.Apply(change);
         RebuildProgress();
         Log($"{Id:x} switched to configuration {_configuration.ToConfState()}");
-        if (Role == RaftRole.Leader && (_isLearner || !_progress.ContainsKey(Id)))
-        {
-            if (_options.StepDownOnRemoval)
-            {
-                BecomeFollower(_term, 0);
-            }
-
-            if (_options.StepDownOnRemoval || _configuration.Voters.Voters.Count == 0)
-            {
-                return ConfState;
-            }
-        }
-
-        if (Role != RaftRole.Leader || _configuration.Voters.Voters.Count == 0)
+        if (Role != RaftRole.Leader || _configuration.Voters.Count == 0)
         {
             return ConfState;
         }
@@ -75,10 +62,10 @@ internal sealed partial class RaftNode
     /// </summary>
     private bool MayProposeConfChange(Entry entry)
     {
-        ConfChangeV2 change;
+        IReadOnlyList<ConfChange>? changes;
         try
         {
-            change = DecodeChange(entry);
+            changes = DecodeChanges(entry);
         }
         catch (FormatException malformed)
         {
@@ -87,37 +74,27 @@ internal sealed partial class RaftNode
             return false;
         }
 
-        if (GetValidationError(change) is { } refusal)
+        if (GetValidationError(changes) is { } refusal)
         {
-            Log($"{Id:x} ignoring conf change {change} at config {_configuration.ToConfState()}: {refusal}");
+            string described = string.Join(", ", (changes ?? []).Select(change => $"{change.Type} {change.NodeId:x}"));
+            Log($"{Id:x} ignoring conf change [{described}] at config {_configuration.ToConfState()}: {refusal}");
             return false;
         }
 
         _pendingConfIndex = _log.LastIndex + 1;
-        _ownRemoval = RemovesThis(change) ? _pendingConfIndex : _ownRemoval;
+        _ownRemoval = RemovesThis(changes) ? _pendingConfIndex : _ownRemoval;
         return true;
     }
 
     /// <summary>Returns why a change cannot be proposed now; null if it can.</summary>
-    private string? GetValidationError(ConfChangeV2 change)
+    private string? GetValidationError(IReadOnlyList<ConfChange>? changes) => changes switch
     {
-        if (_options.DisableConfChangeValidation)
-        {
-            return null;
-        }
-
-        if (_pendingConfIndex > _log.Applied)
-        {
-            return $"possible unapplied conf change at index {_pendingConfIndex} (applied to {_log.Applied})";
-        }
-
-        if (_configuration.Voters.IsJoint)
-        {
-            return change.LeavesJoint ? null : "must transition out of joint config first";
-        }
-
-        return change.LeavesJoint ? "not in joint state; refusing empty conf change" : ConfChangeRefusal(change);
-    }
+        _ when _pendingConfIndex > _log.Applied =>
+            $"possible unapplied conf change at index {_pendingConfIndex} (applied to {_log.Applied})",
+        null => "not in joint state; refusing empty conf change",
+        [ConfChange single] => ConfChangeRefusal(single),
+        _ => null,
+    };
 
     /// <summary>
     /// Commits the configuration changes that a later one proves to be committed, in case a crash has lost the commit index that
@@ -126,30 +103,30 @@ internal sealed partial class RaftNode
     /// </summary>
     private void CommitProvenChanges()
     {
-        if (!_options.DisableConfChangeValidation && _log.FindUncommittedChanges() is var (previous, last)
+        if (_log.FindUncommittedChanges() is var (previous, last)
             && (last.Type != EntryType.ConfChange || RaftWire.DecodeConfChange(last.Data).Id != 0))
         {
             _log.CommitTo(previous);
         }
     }
 
-    private static ConfChangeV2 DecodeChange(Entry entry) => entry.Type == EntryType.ConfChange
-        ? RaftWire.DecodeConfChange(entry.Data).ToV2()
+    /// <summary>Returns the changes that an entry asks for; null if it asks to leave a joint configuration.</summary>
+    private static IReadOnlyList<ConfChange>? DecodeChanges(Entry entry) => entry.Type == EntryType.ConfChange
+        ? [RaftWire.DecodeConfChange(entry.Data)]
         : RaftWire.DecodeConfChangeV2(entry.Data);
 
-    private bool RemovesThis(ConfChangeV2 change) => _options.StopsAtOwnRemoval
-        && change.Changes.Any(single => single.Type == ConfChangeType.RemoveNode && single.NodeId == Id);
+    private bool RemovesThis(IReadOnlyList<ConfChange>? changes) =>
+        changes is not null && changes.Any(change => change.Type == ConfChangeType.RemoveNode && change.NodeId == Id);
 
     /// <summary>
-    /// Returns the index of an unapplied entry, proposed by an earlier leader, that removes this member; 0 if there is none, or
-    /// if <see cref="RaftOptions.StopsAtOwnRemoval"/> is off.
+    /// Returns the index of an unapplied entry, proposed by an earlier leader, that removes this member; 0 if there is none.
     /// </summary>
     private ulong FindOwnRemoval()
     {
         for (ulong index = Math.Max(_log.Applied + 1, _log.FirstIndex); index <= _log.LastIndex; index++)
         {
             Entry entry = _log[index];
-            if (entry.Type != EntryType.Normal && RemovesThis(DecodeChange(entry)))
+            if (entry.Type != EntryType.Normal && RemovesThis(DecodeChanges(entry)))
             {
                 return index;
             }

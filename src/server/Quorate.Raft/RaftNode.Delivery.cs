@@ -13,12 +13,11 @@ namespace Quorate.Raft;
 internal sealed partial class RaftNode
 {
     /// <summary>
-    /// Whether this follower tells its leader that it has nothing to write or apply, which requires
-    /// <see cref="RaftOptions.HandsOverWhenStalled"/>. One tick of waiting for the disk is tolerated, because responses to
-    /// appends pass through the host's log writer even if there is nothing to write, and a tick may find one there.
+    /// Whether this follower tells its leader that it has nothing to write or apply. One tick of waiting for the disk is
+    /// tolerated, because responses to appends pass through the host's log writer even if there is nothing to write, and a tick
+    /// may find one there.
     /// </summary>
-    private bool ReportsIdleness => _options.HandsOverWhenStalled && _stalledTicks <= 1 && _log.Durable == _log.LastIndex
-        && _log.Applied >= _log.Committed;
+    private bool ReportsIdleness => _stalledTicks <= 1 && _log.Durable == _log.LastIndex && _log.Applied >= _log.Committed;
 
     private void AnswerHeartbeat(Message heartbeat) => Send(new Message
     {

@@ -52,10 +52,9 @@ internal sealed partial class RaftNode
         : _electionTimeout + (2 * _voteTicks * _electionTimeout / _options.ElectionTick);
 
     /// <summary>
-    /// Measures this member's disk at each tick. Returns true if the election timer must stand still, which with
-    /// <see cref="RaftOptions.WaitsForSlowVotes"/> is the case while there is no leader and a write is pending. That write is
-    /// usually a new term or a vote, and the other members hear of it only once it is durable, so the time until then must not
-    /// count against the election.
+    /// Measures this member's disk at each tick. Returns true if the election timer must stand still, which is the case while
+    /// there is no leader and a write is pending. That write is usually a new term or a vote, and the other members hear of it
+    /// only once it is durable. If the time until then counted, no election could succeed with syncs slower than the timeout.
     /// </summary>
     private bool TickDisk()
     {
@@ -67,7 +66,7 @@ internal sealed partial class RaftNode
             _abandonedTerm = 0;
         }
 
-        if (_leader != 0 || _stalledTicks == 0 || !_options.WaitsForSlowVotes)
+        if (_leader != 0 || _stalledTicks == 0)
         {
             return false;
         }
@@ -92,8 +91,7 @@ internal sealed partial class RaftNode
             _electionElapsed = 0;
         }
 
-        if (message is { Type: MessageType.VoteResp, Reject: false } && message.Term <= _abandonedTerm
-            && _options.WaitsForSlowVotes)
+        if (message is { Type: MessageType.VoteResp, Reject: false } && message.Term <= _abandonedTerm)
         {
             _abandonedTerm = 0;
             AllowForVotes(Math.Max(2 * _voteTicks, _options.ElectionTick));
@@ -120,7 +118,8 @@ internal sealed partial class RaftNode
 
     /// <summary>
     /// Transfers leadership if this leader's disk has stalled for an election timeout, and a majority has meanwhile written the
-    /// same entries in a fraction of that time.
+    /// same entries in a fraction of that time. The other members cannot detect the stalled disk, because the leader still sends
+    /// heartbeats.
     /// </summary>
     private void TransferIfStalled()
     {
@@ -129,7 +128,7 @@ internal sealed partial class RaftNode
             progress.Tick(_log.LastIndex);
         }
 
-        if (!_options.HandsOverWhenStalled || _stalledTicks < _options.ElectionTick || _transferee != 0)
+        if (_stalledTicks < _options.ElectionTick || _transferee != 0)
         {
             return;
         }

@@ -103,7 +103,7 @@ internal sealed partial class RaftNode
 
         // A pre-vote asks about the next term. Nobody, not even this member, enters that term yet.
         ulong term = preVote ? _term + 1 : _term;
-        foreach (ulong voter in _configuration.Voters.Voters)
+        foreach (ulong voter in _configuration.Voters.Ids)
         {
             if (voter == Id)
             {
@@ -212,11 +212,7 @@ internal sealed partial class RaftNode
         if (_electionElapsed >= _options.ElectionTick)
         {
             _electionElapsed = 0;
-            if (_options.CheckQuorum)
-            {
-                CheckQuorum();
-            }
-
+            CheckQuorum();
             if (Role == RaftRole.Leader && _transferee != 0)
             {
                 _transferee = 0;

@@ -29,14 +29,13 @@ internal sealed partial class RaftNode
     internal Func<ulong, (long, long)>? Rank { get; set; }
 
     /// <summary>
-    /// Reports that the process of a member seems to have ended. If that is this follower's leader, and the options make a false
+    /// Reports that the process of a member seems to have ended. If that is this follower's leader, and pre-votes make a false
     /// report harmless, the follower forgets the leader without waiting for the election timeout.
     /// </summary>
     /// <param name="campaigns">False for a member that should only vote until its own election timeout is over.</param>
     internal void ReportStopped(ulong member, bool campaigns = true)
     {
-        bool isHarmless = _options is { PreVote: true, CheckQuorum: true, LeaseBasedReads: false };
-        if (Role == RaftRole.Follower && member == _leader && isHarmless)
+        if (Role == RaftRole.Follower && member == _leader && _options.PreVote)
         {
             Log($"{Id:x} forgets leader {member:x} at term {_term}, because its process seems to have ended");
             (_leader, _stoppedInTerm) = (0, _term);
@@ -69,7 +68,7 @@ internal sealed partial class RaftNode
     private void RepeatSplitElection()
     {
         if (Role == RaftRole.Candidate && _stoppedLeader != 0 && _term == _stoppedInTerm + 1 && _votes.ContainsValue(false)
-            && _configuration.Voters.Voters.All(voter => voter == _stoppedLeader || _votes.ContainsKey(voter)))
+            && _configuration.Voters.Ids.All(voter => voter == _stoppedLeader || _votes.ContainsKey(voter)))
         {
             CampaignEarly(_stoppedLeader);
         }

@@ -8,29 +8,11 @@ internal sealed partial class RaftNode
 {
     /// <summary>
     /// Whether this member knows a leader to forward proposals to, or is itself a leader that is neither handing over nor being
-    /// removed. <see cref="RaftOptions.MaxUncommittedSize"/> or <see cref="RaftOptions.DisableProposalForwarding"/> may still
-    /// drop a proposal.
+    /// removed.
     /// </summary>
     public bool TakesProposals => Role == RaftRole.Leader
         ? _transferee == 0 && _progress.ContainsKey(Id) && !IsLeaving
         : _leader != 0;
-
-    /// <summary>
-    /// Proposes one entry. Throws <see cref="ProposalDroppedException"/> if this member can neither append nor forward it.
-    /// </summary>
-    public void Propose(ReadOnlyMemory<byte> data) => Propose([new Entry(0, 0, EntryType.Normal, data)]);
-
-    /// <summary>
-    /// Proposes several entries at once; only their type and data are used. Throws <see cref="ProposalDroppedException"/> if this
-    /// member can neither append nor forward them.
-    /// </summary>
-    public void Propose(IReadOnlyList<Entry> entries)
-    {
-        if (!TryPropose(entries))
-        {
-            throw new ProposalDroppedException();
-        }
-    }
 
     /// <summary>
     /// Proposes several entries at once, with a single append to each member; only their type and data are used. Returns false if
@@ -47,19 +29,13 @@ internal sealed partial class RaftNode
             new Message { Type = MessageType.Prop, From = Id, Term = isBoundToTerm ? _term : 0, Entries = entries });
     }
 
-    public void ProposeConfChange(ConfChange change) =>
-        Propose([new Entry(0, 0, EntryType.ConfChange, RaftWire.Encode(change))]);
-
-    public void ProposeConfChange(ConfChangeV2 change) =>
-        Propose([new Entry(0, 0, EntryType.ConfChangeV2, RaftWire.Encode(change))]);
-
     private bool TryPropose(Message message)
     {
         switch (Role)
         {
             case RaftRole.Leader:
                 return HandleProposal(message);
-            case RaftRole.Follower when _leader != 0 && !_options.DisableProposalForwarding:
+            case RaftRole.Follower when _leader != 0:
                 Send(new Message
                 {
                     Type = MessageType.Prop,
@@ -81,21 +57,9 @@ internal sealed partial class RaftNode
             return false;
         }
 
-        ulong size = 0;
-        foreach (Entry entry in message.Entries)
-        {
-            size += (ulong)entry.Data.Length;
-        }
-
-        if (_options.MaxUncommittedSize > 0 && _uncommittedSize > 0 && size > 0
-            && _uncommittedSize + size > _options.MaxUncommittedSize)
-        {
-            return false;
-        }
-
-        _uncommittedSize += size;
         foreach (Entry proposed in message.Entries)
         {
+            _uncommittedSize += (ulong)proposed.Data.Length;
             Entry entry = proposed.Type == EntryType.Normal || MayProposeConfChange(proposed)
                 ? proposed
                 : new Entry(0, 0, EntryType.Normal, default);

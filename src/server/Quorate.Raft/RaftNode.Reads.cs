@@ -40,7 +40,9 @@ internal sealed partial class RaftNode
             return;
         }
 
-        bool confirms = _options.ConfirmsOwnReads && request.From == 0;
+        // For a read of its own, a follower names its term in a field that etcd ignores there, which may save the leader a round
+        // of heartbeats (see IsConfirmedOnArrival). It cannot vouch for the term of a member whose request it only forwards.
+        bool confirms = request.From == 0;
         Send(new Message
         {
             Type = MessageType.ReadIndex,
@@ -63,12 +65,6 @@ internal sealed partial class RaftNode
         {
             // Until an entry of its own term is committed, a new leader does not know the cluster's commit index.
             _postponedReads.Enqueue(message);
-            return;
-        }
-
-        if (_options.LeaseBasedReads)
-        {
-            AnswerRead(message, _log.Committed);
             return;
         }
 
@@ -120,8 +116,7 @@ internal sealed partial class RaftNode
     private bool IsConfirmedOnArrival(Message request)
     {
         ulong witness = request.LogTerm == _term ? request.From : Id;
-        return !_configuration.Voters.IsJoint
-            && _configuration.Voters.CommittedIndex(id => id == Id || id == witness ? 1UL : 0) == 1;
+        return _configuration.Voters.CommittedIndex(id => id == Id || id == witness ? 1UL : 0) == 1;
     }
 
     private ReadOnlyMemory<byte> ReadContext()

@@ -169,8 +169,11 @@ internal sealed partial class RaftNode
         ulong last = previous + (ulong)message.Entries.Count;
         bool onlyCommits = message.Entries.Count == 0 && Math.Min(message.Commit, last) > _log.Committed;
         _log.CommitTo(Math.Min(message.Commit, last));
-        if (_options.OmitsRepeatedResponses && onlyCommits && _acknowledged == (_term, last))
+        if (onlyCommits && _acknowledged == (_term, last))
         {
+            // The response would repeat the last one. Under light load, leaving it out saves a quarter of all messages. If the
+            // last one was lost, the leader sends another append after the next heartbeat, which brings nothing new and is
+            // answered.
             return;
         }
 
@@ -409,6 +412,14 @@ internal sealed partial class RaftNode
         if (_log.Matches(metadata.Index, metadata.Term))
         {
             _log.CommitTo(metadata.Index);
+            return false;
+        }
+
+        if (metadata.ConfState.IsJoint)
+        {
+            // No etcd sends this. A member that took only the incoming voters from it would count majorities that need not
+            // overlap those of the sender. Ignoring a snapshot is as safe as losing it.
+            Log($"{Id:x} cannot restore a snapshot with the joint configuration {metadata.ConfState}");
             return false;
         }
 

@@ -107,7 +107,7 @@ internal sealed partial class RaftNode
             return true;
         }
 
-        if (message.Type is MessageType.Heartbeat or MessageType.App && (_options.CheckQuorum || _options.PreVote))
+        if (message.Type is MessageType.Heartbeat or MessageType.App)
         {
             // The sender leads an older term. The answer carries this member's term, which makes the sender step down. That lets
             // this member rejoin if it has advanced its term while it was isolated.
@@ -134,7 +134,7 @@ internal sealed partial class RaftNode
         if (message.Type is MessageType.Vote or MessageType.PreVote)
         {
             bool forced = message.Context.Span.SequenceEqual(CampaignTransfer);
-            if (!forced && _options.CheckQuorum && _leader != 0 && _electionElapsed < _options.ElectionTick)
+            if (!forced && _leader != 0 && _electionElapsed < _options.ElectionTick)
             {
                 Log($"{DescribeLog()} ignored {DescribeRequest(message)}: lease is not expired "
                     + $"(remaining ticks: {_options.ElectionTick - _electionElapsed})");
@@ -153,7 +153,7 @@ internal sealed partial class RaftNode
         bool fromLeader = message.Type is MessageType.App or MessageType.Heartbeat or MessageType.Snap;
         int elapsed = _electionElapsed;
         BecomeFollower(message.Term, fromLeader ? message.From : 0);
-        if (message.Type == MessageType.Vote && _options.WaitsForSlowVotes)
+        if (message.Type == MessageType.Vote)
         {
             // Undo the restart of the election timer by BecomeFollower; only granting the vote restarts it. If every request did,
             // a candidate that cannot win, and has a shorter timeout, would keep this member from ever starting an election.
@@ -203,12 +203,6 @@ internal sealed partial class RaftNode
                 }
 
                 _readStates.Add(new ReadState(message.Index, message.Entries[0].Data));
-                break;
-            case MessageType.ForgetLeader when _options.LeaseBasedReads:
-                Log($"{Id:x} ignoring MsgForgetLeader due to ReadOnlyLeaseBased");
-                break;
-            case MessageType.ForgetLeader:
-                _leader = 0;
                 break;
         }
     }

@@ -92,7 +92,7 @@ internal sealed partial class RaftNode
         _vote = hardState.Vote;
         _handedHardState = HardState;
         _handedSoftState = (Role, _leader);
-        string peers = string.Join(',', _configuration.Voters.Voters.Select(id => id.ToString("x")));
+        string peers = string.Join(',', _configuration.Voters.Ids.Select(id => id.ToString("x")));
         Log($"newRaft {Id:x} [peers: [{peers}], term: {_term}, commit: {log.Committed}, "
             + $"applied: {log.Applied}, lastindex: {log.LastIndex}, lastterm: {log.LastTerm}]");
     }
@@ -114,7 +114,9 @@ internal sealed partial class RaftNode
     public ulong Transferee => _transferee;
 
     /// <summary>
-    /// Whether this leader has an unapplied entry that removes it. See <see cref="RaftOptions.StopsAtOwnRemoval"/>.
+    /// Whether this leader has an unapplied entry that removes it. It then takes no proposals. Until the other members know that
+    /// the removal is committed, they may need the removed leader's vote, and a member votes only for candidates whose log is at
+    /// least as up to date as its own. With further entries, the removed leader could refuse them all.
     /// </summary>
     private bool IsLeaving => _ownRemoval > _log.Applied;
 
@@ -201,12 +203,6 @@ internal sealed partial class RaftNode
     /// <summary>Reports whether a snapshot reached the member that it was sent to.</summary>
     public void ReportSnapshot(ulong member, bool failed) =>
         StepLocal(new Message { Type = MessageType.SnapStatus, From = member, Reject = failed });
-
-    /// <summary>
-    /// Makes a follower forget its leader, so that it no longer ignores vote requests for that leader's sake. It has no effect
-    /// with <see cref="RaftOptions.LeaseBasedReads"/>.
-    /// </summary>
-    public void ForgetLeader() => StepLocal(new Message { Type = MessageType.ForgetLeader });
 
     public bool HasReady =>
         _messages.Count > 0 || _messagesAfter.Count > 0 || _ownResponses.Count > 0 || _readStates.Count > 0 || _log.HasUnsent
@@ -302,13 +298,6 @@ internal sealed partial class RaftNode
             _restoring.Dequeue();
             _configuration = Configuration.From(restored.ConfState);
             RebuildProgress();
-        }
-
-        if (Role == RaftRole.Leader && _configuration.AutoLeave && _log.Applied >= _pendingConfIndex)
-        {
-            // An empty change leaves the joint configuration. If a leadership transfer drops this proposal, it is repeated when
-            // the next entry is applied.
-            TryPropose([new Entry(0, 0, EntryType.ConfChangeV2, default)]);
         }
     }
 

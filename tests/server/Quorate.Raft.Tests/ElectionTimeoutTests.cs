@@ -155,7 +155,6 @@ public sealed class ElectionTimeoutTests
             Id = 2,
             ElectionTick = ElectionTick,
             PreVote = preVote,
-            WaitsForSlowVotes = true,
             Random = random,
         }, disk);
     }

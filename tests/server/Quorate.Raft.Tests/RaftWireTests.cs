@@ -109,19 +109,23 @@ public sealed class RaftWireTests
     }
 
     [Fact]
-    public void Snapshots_hard_states_and_configuration_changes_round_trip()
+    public void Snapshots_and_hard_states_round_trip()
     {
         var snapshot = new Snapshot(new SnapshotMetadata(300, 7, new ConfState { Voters = [9] }), new byte[] { 1, 2, 3 });
         Snapshot read = RaftWire.DecodeSnapshot(RaftWire.Encode(snapshot));
         Assert.Equal(snapshot.Metadata, read.Metadata);
         Assert.Equal("010203", Convert.ToHexStringLower(read.Data.Span));
         Assert.Equal(new HardState(5, 6, 700), RaftWire.DecodeHardState(RaftWire.Encode(new HardState(5, 6, 700))));
-        var change = new ConfChangeV2(ConfChangeTransition.JointExplicit,
-            [new(ConfChangeType.AddLearnerNode, 5), new(ConfChangeType.AddNode, 0)], new byte[] { 1 });
-        ConfChangeV2 back = RaftWire.DecodeConfChangeV2(RaftWire.Encode(change));
-        Assert.Equal((change.Transition, 1), (back.Transition, back.Context.Length));
-        Assert.Equal(change.Changes, back.Changes);
-        Assert.True(RaftWire.DecodeConfChangeV2(default).LeavesJoint);
+    }
+
+    [Fact]
+    public void The_changes_in_a_ConfChangeV2_are_decoded_with_its_context()
+    {
+        IReadOnlyList<ConfChange> changes = RaftWire.DecodeConfChangeV2(Convert.FromHexString("08021204080310051202100a1a0107"))!;
+        Assert.Equal([(ConfChangeType.AddLearnerNode, 5UL, "07"), (ConfChangeType.AddNode, 10UL, "07")],
+            changes.Select(change => (change.Type, change.NodeId, Convert.ToHexString(change.Context.Span))));
+        Assert.Empty(RaftWire.DecodeConfChangeV2(Convert.FromHexString("0802"))!);
+        Assert.Null(RaftWire.DecodeConfChangeV2(default));
     }
 
     [Fact]

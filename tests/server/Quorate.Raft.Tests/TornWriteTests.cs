@@ -19,7 +19,7 @@ public sealed class TornWriteTests
 
         node.Appended(node.DequeueReady().Append!);
         Entry change = Assert.Single(node.DequeueReady().Committed);
-        node.ApplyConfChange(RaftWire.DecodeConfChange(change.Data).ToV2());
+        node.ApplyConfChange(RaftWire.DecodeConfChange(change.Data));
         node.Applied(change.Index);
         node.Campaign();
         Assert.Equal([1UL, 2UL, 4UL], node.DequeueReady().Append!.MessagesAfter.Select(request => request.To));

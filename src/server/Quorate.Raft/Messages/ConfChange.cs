@@ -4,8 +4,4 @@ namespace Quorate.Raft.Messages;
 /// The change of one member: the payload of an <see cref="EntryType.ConfChange"/> entry. The context is the host's description of
 /// the member; the core does not read it.
 /// </summary>
-internal sealed record ConfChange(ulong Id, ConfChangeType Type, ulong NodeId, ReadOnlyMemory<byte> Context)
-{
-    /// <summary>Converts to the general form, which can change several members.</summary>
-    public ConfChangeV2 ToV2() => new(ConfChangeTransition.Auto, [new ConfChangeSingle(Type, NodeId)], Context);
-}
+internal sealed record ConfChange(ulong Id, ConfChangeType Type, ulong NodeId, ReadOnlyMemory<byte> Context);

@@ -1,7 +1,8 @@
 namespace Quorate.Raft.Messages;
 
 /// <summary>
-/// A cluster configuration: the voters, the learners and, in a joint configuration, the outgoing voters (spec 08 §12.1).
+/// A cluster configuration as it is sent and stored (spec 08 §12.1). The format also has fields for joint consensus, which
+/// neither etcd nor Quorate uses.
 /// </summary>
 internal sealed record ConfState
 {
@@ -19,6 +20,9 @@ internal sealed record ConfState
     /// <summary>Whether the leader ends the joint configuration without another request.</summary>
     public bool AutoLeave { get; init; }
 
+    /// <summary>Whether a field for joint consensus is set. The core refuses such a configuration.</summary>
+    internal bool IsJoint => VotersOutgoing.Count > 0 || LearnersNext.Count > 0 || AutoLeave;
+
     /// <summary>Compares the ids as sets, without regard to their order.</summary>
     public bool Equals(ConfState? other) =>
         other is not null && AutoLeave == other.AutoLeave && Same(Voters, other.Voters) && Same(Learners, other.Learners)
@@ -26,9 +30,9 @@ internal sealed record ConfState
 
     public override int GetHashCode() => HashCode.Combine(Voters.Count, Learners.Count, VotersOutgoing.Count, AutoLeave);
 
-    public bool Contains(ulong id) => Voters.Contains(id) || Learners.Contains(id) || VotersOutgoing.Contains(id);
+    public bool Contains(ulong id) => Voters.Contains(id) || Learners.Contains(id);
 
-    internal bool IsOnlyVoter(ulong id) => Voters.Count == 1 && VotersOutgoing.Count == 0 && Voters[0] == id;
+    internal bool IsOnlyVoter(ulong id) => Voters.Count == 1 && Voters[0] == id;
 
     public override string ToString() =>
         $"voters=({Hex(Voters)})"

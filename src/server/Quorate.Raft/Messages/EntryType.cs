@@ -13,7 +13,8 @@ internal enum EntryType
     ConfChange = 1,
 
     /// <summary>
-    /// A <see cref="ConfChangeV2"/>. It must not be proposed in a cluster that has members running etcd, which cannot apply it.
+    /// A change of any number of members at once, for joint consensus. Neither etcd nor Quorate proposes one, and both stop when
+    /// they would have to apply one. Until then, it counts as a pending configuration change.
     /// </summary>
     ConfChangeV2 = 2,
 }

@@ -116,10 +116,14 @@ internal static partial class RaftWire
         return new ConfChange(id, (ConfChangeType)type, node, context);
     }
 
-    public static ConfChangeV2 DecodeConfChangeV2(ReadOnlyMemory<byte> bytes)
+    /// <summary>
+    /// Returns the changes in an <see cref="EntryType.ConfChangeV2"/> entry, each with the id 0 and the entry's context. Returns
+    /// null for the request to leave a joint configuration, which has neither changes nor a transition.
+    /// </summary>
+    public static IReadOnlyList<ConfChange>? DecodeConfChangeV2(ReadOnlyMemory<byte> bytes)
     {
         ulong transition = 0;
-        List<ConfChangeSingle> changes = [];
+        List<(ConfChangeType Type, ulong NodeId)> changes = [];
         ReadOnlyMemory<byte> context = default;
         var reader = new Reader(bytes);
         while (reader.Next())
@@ -142,14 +146,16 @@ internal static partial class RaftWire
                         }
                     }
 
-                    changes.Add(new ConfChangeSingle((ConfChangeType)type, node));
+                    changes.Add(((ConfChangeType)type, node));
                     break;
                 case 3: context = reader.Bytes(); break;
                 default: reader.Skip(); break;
             }
         }
 
-        return new ConfChangeV2((ConfChangeTransition)transition, changes, context);
+        return (int)transition == 0 && changes.Count == 0
+            ? null
+            : [.. changes.Select(change => new ConfChange(0, change.Type, change.NodeId, context))];
     }
 
     public static (ulong Index, ulong Term, ConfState? State) DecodeSnapshotRecord(ReadOnlyMemory<byte> bytes)

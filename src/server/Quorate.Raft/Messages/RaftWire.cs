@@ -64,28 +64,6 @@ internal static partial class RaftWire
         return buffer;
     }
 
-    public static byte[] Encode(ConfChangeV2 change)
-    {
-        int size = 2 + BytesSize(change.Context);
-        foreach (ConfChangeSingle single in change.Changes)
-        {
-            size += 2 + SizeOf(single);
-        }
-
-        var buffer = new byte[size];
-        var writer = new Writer(buffer);
-        writer.Field(1, (ulong)change.Transition);
-        foreach (ConfChangeSingle single in change.Changes)
-        {
-            writer.Header(2, SizeOf(single));
-            writer.Field(1, (ulong)single.Type);
-            writer.Field(2, single.NodeId);
-        }
-
-        writer.Bytes(3, change.Context.Span);
-        return buffer;
-    }
-
     /// <summary>The size of <see cref="Encode(Message)"/> in bytes.</summary>
     public static int SizeOf(Message message)
     {
@@ -201,8 +179,6 @@ internal static partial class RaftWire
 
     private static int BytesSize(ReadOnlyMemory<byte> bytes) =>
         bytes.Length == 0 ? 0 : 1 + Varint.SizeOf((ulong)bytes.Length) + bytes.Length;
-
-    private static int SizeOf(ConfChangeSingle single) => 2 + Varint.SizeOf((ulong)single.Type) + Varint.SizeOf(single.NodeId);
 
     private static int SizeOf(ConfState state) =>
         2 + IdsSize(state.Voters) + IdsSize(state.Learners) + IdsSize(state.VotersOutgoing) + IdsSize(state.LearnersNext);

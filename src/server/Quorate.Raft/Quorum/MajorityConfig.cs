@@ -8,7 +8,7 @@ internal sealed class MajorityConfig(IEnumerable<ulong> voters)
     private readonly ulong[] _voters = [.. voters.Order()];
 
     /// <summary>The voters in ascending order.</summary>
-    public IReadOnlyList<ulong> Voters => _voters;
+    public IReadOnlyList<ulong> Ids => _voters;
 
     public int Count => _voters.Length;
 

@@ -36,8 +36,7 @@ internal sealed class ConfigurationApplier(MemberContext local, ReplicatedState 
             change = change with { NodeId = 0 };
         }
 
-        ConfChangeV2 general = change.ToV2();
-        _configuration = _configuration.Apply(general);
+        _configuration = _configuration.Apply(change);
         ReportConfiguration();
         if (hasEffects)
         {
@@ -49,7 +48,7 @@ internal sealed class ConfigurationApplier(MemberContext local, ReplicatedState 
             proposal = null;
         }
 
-        local.Inbox.Post(new LoopEvent(LoopEventKind.ConfigurationApplied, 0, new ConfigurationApplied(general, proposal)),
+        local.Inbox.Post(new LoopEvent(LoopEventKind.ConfigurationApplied, 0, new ConfigurationApplied(change, proposal)),
             wake: false);
         if (hasEffects && error is null)
         {

@@ -98,7 +98,7 @@ internal sealed class ConfChangeProposer(MemberContext local, RaftNode node, ILo
     /// other versions drop. The field LogTerm carries the status code, RejectHint the id of the change, and Context the error
     /// text.
     /// </summary>
-    public string? Check(ConfChangeV2 change)
+    public string? Check(ConfChange change)
     {
         EtcdException? refusal = FindRefusal(change, _forwarded is null && _underWay is { IsFinished: false } ? _underWay : null);
         if (refusal is not null && _forwarded is { Entries: [{ Type: EntryType.ConfChange } entry], From: var from }
@@ -175,14 +175,14 @@ internal sealed class ConfChangeProposer(MemberContext local, RaftNode node, ILo
 
     /// <summary>Returns the error for a change that must not be proposed now; null if it may be.</summary>
     /// <param name="own">The proposal of the change if it was requested on this member; otherwise null.</param>
-    private EtcdException? FindRefusal(ConfChangeV2 change, PendingProposal? own) => own?.Holds switch
+    private EtcdException? FindRefusal(ConfChange change, PendingProposal? own) => own?.Holds switch
     {
         { } holds when node.Role != RaftRole.Leader || !holds() => new(StatusCode.Aborted, "the cluster has changed meanwhile"),
 
         // Only changes that the leader has decided on itself have a Holds condition. If such a change adds a learner, skip etcd's
         // quorum check. That check admits no learner while one of three voters is down, although a learner does not change the
         // quorum.
-        not null when change.Changes is [{ Type: ConfChangeType.AddLearnerNode }] => null,
+        not null when change.Type == ConfChangeType.AddLearnerNode => null,
         _ => owner.CheckChange(node, change),
     };
 
@@ -191,7 +191,7 @@ internal sealed class ConfChangeProposer(MemberContext local, RaftNode node, ILo
     /// </summary>
     private bool EndIfRefused(PendingProposal change)
     {
-        if (FindRefusal(RaftWire.DecodeConfChange(change.Data).ToV2(), change) is not { } refusal)
+        if (FindRefusal(RaftWire.DecodeConfChange(change.Data), change) is not { } refusal)
         {
             return false;
         }

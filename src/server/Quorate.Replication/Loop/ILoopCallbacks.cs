@@ -13,7 +13,7 @@ internal interface ILoopCallbacks
     bool IsNewcomer { get; }
 
     /// <summary>Checks a membership change that is about to be proposed; returns null if the current members allow it.</summary>
-    EtcdException? CheckChange(RaftNode node, ConfChangeV2 change);
+    EtcdException? CheckChange(RaftNode node, ConfChange change);
 
     void HandleTick(RaftNode node);
 

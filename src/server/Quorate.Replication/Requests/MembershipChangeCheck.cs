@@ -50,21 +50,16 @@ internal sealed class MembershipChangeCheck(MemberContext local)
     /// checked when it was requested, but other changes may have been made since, and together they could cost the cluster its
     /// quorum. The leader also checks the changes that other members forward to it.
     /// </summary>
-    public EtcdException? CheckProposed(RaftNode node, ConfChangeV2 change)
+    public EtcdException? CheckProposed(RaftNode node, ConfChange change)
     {
-        if (change.Changes is not [ConfChangeSingle single])
-        {
-            return null;
-        }
-
         ClusterView view = local.Cluster;
-        if (single.Type == ConfChangeType.RemoveNode)
+        if (change.Type == ConfChangeType.RemoveNode)
         {
-            EtcdException? refusal = QuorumChangeRules.CheckRemove(view, single.NodeId, local.IsConnected,
-                local.IsConnected(single.NodeId))
-                ?? (node.Role == RaftRole.Leader ? QuorumChangeRules.CheckRemaining(view, single.NodeId, local.IsConnected)
+            EtcdException? refusal = QuorumChangeRules.CheckRemove(view, change.NodeId, local.IsConnected,
+                local.IsConnected(change.NodeId))
+                ?? (node.Role == RaftRole.Leader ? QuorumChangeRules.CheckRemaining(view, change.NodeId, local.IsConnected)
                     : null);
-            return Refused("remove", single.NodeId.ToString("x"), _options.StrictReconfigCheck ? refusal : null);
+            return Refused("remove", change.NodeId.ToString("x"), _options.StrictReconfigCheck ? refusal : null);
         }
 
         ClusterMember member;
@@ -79,24 +74,24 @@ internal sealed class MembershipChangeCheck(MemberContext local)
             return new EtcdException(StatusCode.InvalidArgument, malformed.Message);
         }
 
-        if (single.Type == ConfChangeType.UpdateNode)
+        if (change.Type == ConfChangeType.UpdateNode)
         {
-            return member.IsLearner && view.Members.TryGetValue(single.NodeId, out ClusterMember? known) && !known.IsLearner
+            return member.IsLearner && view.Members.TryGetValue(change.NodeId, out ClusterMember? known) && !known.IsLearner
                 ? EtcdErrors.MemberNotLearner : null;
         }
 
         if (isPromotion)
         {
-            if (node.Role == RaftRole.Leader && PromotionCheck.CheckShare(node, single.NodeId) is { } notReady)
+            if (node.Role == RaftRole.Leader && PromotionCheck.CheckShare(node, change.NodeId) is { } notReady)
             {
                 return notReady;
             }
 
-            return PromotionCheck.CheckUndisputed(view, single.NodeId) ?? Refused("promote", single.NodeId.ToString("x"),
+            return PromotionCheck.CheckUndisputed(view, change.NodeId) ?? Refused("promote", change.NodeId.ToString("x"),
                 _options.StrictReconfigCheck ? QuorumChangeRules.CheckPromote(view, local.IsConnected) : null);
         }
 
-        if (single.Type == ConfChangeType.AddLearnerNode && PromotionCheck.CheckNoneDisputed(view) is { } dispute)
+        if (change.Type == ConfChangeType.AddLearnerNode && PromotionCheck.CheckNoneDisputed(view) is { } dispute)
         {
             // Log the reason, because if a Go member has forwarded the change, that member's client gets only a timeout.
             _log.Warn("rejecting a further learner", ("error", dispute.Message), ("remedy", dispute.Advice));
@@ -104,7 +99,7 @@ internal sealed class MembershipChangeCheck(MemberContext local)
         }
 
         return Refused("add", member.Describe(), _options.StrictReconfigCheck
-            ? QuorumChangeRules.CheckAdd(view, single.Type == ConfChangeType.AddLearnerNode, local.IsConnected) : null);
+            ? QuorumChangeRules.CheckAdd(view, change.Type == ConfChangeType.AddLearnerNode, local.IsConnected) : null);
     }
 
     /// <summary>

@@ -22,7 +22,7 @@ internal sealed class LoopCallbacks(MemberContext local, TickTasks tasks, LostDa
 
     public bool IsNewcomer => lostData.IsNewcomer;
 
-    public EtcdException? CheckChange(RaftNode node, ConfChangeV2 change) => _membership.CheckProposed(node, change);
+    public EtcdException? CheckChange(RaftNode node, ConfChange change) => _membership.CheckProposed(node, change);
 
     public void HandleTick(RaftNode node)
     {

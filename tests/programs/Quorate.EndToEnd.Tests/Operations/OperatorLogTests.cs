@@ -58,7 +58,7 @@ public sealed class OperatorLogTests
         ClusterMember[] followers = [.. cluster.Members.Where(member => member != leader)];
         Ctl ctl = Ctl.To(leader) with { Options = ["--command-timeout=30s", "--dial-timeout=30s"] };
 
-        // A follower that misses a few hundred entries needs a snapshot, once the leader has saved one and compacted its log.
+        // A follower that misses a few hundred entries needs a snapshot, because the log is compacted by then.
         await followers[0].KillAsync();
         string before = followers[0].Program!.Output;
         using (var connection = new Connection(leader))

@@ -11,8 +11,7 @@ internal sealed class RaftTarget : Target
     private static readonly Entry[] s_entries =
     [
         new(1, 7, EntryType.Normal, new byte[] { 1, 2, 3 }),
-        new(1, 8, EntryType.ConfChangeV2, RaftWire.Encode(new ConfChange(5, ConfChangeType.AddLearnerNode, 9, new byte[] { 1 })
-            .ToV2())),
+        new(1, 8, EntryType.ConfChangeV2, Convert.FromHexString("08001204080310091a0101")), // adds the learner 9
         new(2, 9, EntryType.ConfChange, RaftWire.Encode(new ConfChange(5, ConfChangeType.RemoveNode, 9, default))),
     ];
 
@@ -60,7 +59,7 @@ internal sealed class RaftTarget : Target
             {
                 _ = entry.Type switch
                 {
-                    EntryType.ConfChange => RaftWire.DecodeConfChange(entry.Data).ToV2(),
+                    EntryType.ConfChange => [RaftWire.DecodeConfChange(entry.Data)],
                     EntryType.ConfChangeV2 => RaftWire.DecodeConfChangeV2(entry.Data),
                     _ => null,
                 };

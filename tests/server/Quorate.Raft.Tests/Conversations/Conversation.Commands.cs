@@ -33,24 +33,19 @@ internal sealed partial class Conversation
                 Node(words[0]).Raft.Campaign();
                 break;
             case "propose":
-                Propose(Node(words[0]), words[1..]);
+                Propose(Node(words[0]), [.. words[1..].Select(NormalEntry)]);
                 break;
             case "conf":
-                ProposeChange(() => Node(words[0]).Raft.ProposeConfChange(ParseChange(words[1..])));
+                Propose(Node(words[0]), [ChangeEntry(words[1])]);
                 break;
-            case "conf1":
-                ConfChangeSingle single = ParseChange(words[1..]).Changes[0];
-                var old = new ConfChange(0, single.Type, single.NodeId, default);
-                ProposeChange(() => Node(words[0]).Raft.ProposeConfChange(old));
+            case "conf-v2":
+                Propose(Node(words[0]), [ChangeV2Entry(words[1..])]);
                 break;
             case "read":
                 Node(words[0]).Raft.ReadIndex(Encoding.ASCII.GetBytes(words[1]));
                 break;
             case "transfer":
                 Node(words[0]).Raft.TransferLeadership(ulong.Parse(words[1]));
-                break;
-            case "forget-leader":
-                Node(words[0]).Raft.ForgetLeader();
                 break;
             case "unreachable":
                 Node(words[0]).Raft.ReportUnreachable(ulong.Parse(words[1]));
@@ -179,6 +174,9 @@ internal sealed partial class Conversation
                 }
 
                 break;
+            case "uncommitted":
+                Say($"{node!.Id} has {node.Raft.UncommittedSize} bytes of unapplied proposals");
+                break;
             case "status":
                 RaftNode raft = node!.Raft;
                 Say($"{node.Id} {raft.Role} t{raft.Term} vote={raft.HardState.Vote} lead={raft.Leader} {raft.ConfState}"
@@ -230,12 +228,7 @@ internal sealed partial class Conversation
         }
 
         ulong[] terms = [.. Ids(words, "log=")];
-        var state = new ConfState
-        {
-            Voters = [.. Ids(words, "voters=")],
-            Learners = [.. Ids(words, "learners=")],
-            VotersOutgoing = [.. Ids(words, "outgoing=")],
-        };
+        var state = new ConfState { Voters = [.. Ids(words, "voters=")], Learners = [.. Ids(words, "learners=")] };
         ulong offset = Number(words, "after=");
         var hardState = new HardState(Number(words, "term="), Number(words, "vote="), Math.Max(offset, Number(words, "commit=")));
         Add(id, ParseOptions(words), Disk(state, terms, offset, hardState));
@@ -258,27 +251,16 @@ internal sealed partial class Conversation
         return disk;
     }
 
-    private void Propose(TestNode node, string[] words)
+    private static Entry NormalEntry(string word) => new(0, 0, EntryType.Normal,
+        word.EndsWith("B", StringComparison.Ordinal) && int.TryParse(word[..^1], out int size) ? new byte[size]
+        : word == "-" ? default
+        : Encoding.ASCII.GetBytes(word));
+
+    private void Propose(TestNode node, Entry[] entries)
     {
-        Entry[] entries = [.. words.Select(word => new Entry(0, 0, EntryType.Normal,
-            word.EndsWith("B", StringComparison.Ordinal) && int.TryParse(word[..^1], out int size) ? new byte[size]
-            : word == "-" ? default
-            : Encoding.ASCII.GetBytes(word)))];
         if (!node.Raft.TryPropose(entries))
         {
             Say("raft proposal dropped");
-        }
-    }
-
-    private void ProposeChange(Action propose)
-    {
-        try
-        {
-            propose();
-        }
-        catch (ProposalDroppedException dropped)
-        {
-            Say(dropped.Message);
         }
     }
 

@@ -11,18 +11,10 @@ internal sealed partial class Conversation
         Id = 1,
         Random = new FixedRandom(),
         PreVote = words.Contains("pre-vote"),
-        CheckQuorum = words.Contains("check-quorum") || words.Contains("lease-reads"),
-        LeaseBasedReads = words.Contains("lease-reads"),
-        StepDownOnRemoval = words.Contains("step-down"),
-        ConfirmsOwnReads = words.Contains("own-reads"),
-        HandsOverWhenStalled = words.Contains("hand-over"),
-        DisableProposalForwarding = words.Contains("no-forwarding"),
-        DisableConfChangeValidation = words.Contains("no-validation"),
         MaxInflightMessages = Number(words, "window=") is var window and > 0 ? (int)window : 256,
         MaxInflightBytes = Number(words, "window-bytes="),
         MaxSizePerMessage = Number(words, "message=") is var size and > 0 ? size : words.Contains("message=0") ? 0UL : 1 << 20,
         MaxCommittedSizePerReady = Number(words, "applying=") is var applying and > 0 ? applying : 1 << 20,
-        MaxUncommittedSize = Number(words, "uncommitted="),
     };
 
     private static Message ParseMessage(string[] words)
@@ -74,25 +66,26 @@ internal sealed partial class Conversation
     private static Entry ParseEntry(string word)
     {
         string[] parts = word.Split('@', ':');
-        bool isChange = parts.Length > 3;
-        return new Entry(ulong.Parse(parts[1]), ulong.Parse(parts[0]), isChange ? EntryType.ConfChangeV2 : EntryType.Normal,
-            isChange ? RaftWire.Encode(ParseChange([parts[3]])) : parts.Length > 2 ? Encoding.ASCII.GetBytes(parts[2]) : default);
+        Entry entry = parts.Length > 3
+            ? ChangeEntry(parts[3])
+            : new Entry(0, 0, EntryType.Normal, parts.Length > 2 ? Encoding.ASCII.GetBytes(parts[2]) : default);
+        return entry with { Index = ulong.Parse(parts[0]), Term = ulong.Parse(parts[1]) };
     }
 
-    private static ConfChangeV2 ParseChange(string[] words)
+    private static Entry ChangeEntry(string word) => new(0, 0, EntryType.ConfChange, RaftWire.Encode(ParseChange(word)));
+
+    /// <summary>Encodes a ConfChangeV2 with a list of changes, whose node ids must be below 128.</summary>
+    private static Entry ChangeV2Entry(string[] words) => new(0, 0, EntryType.ConfChangeV2, words.Select(ParseChange)
+        .SelectMany(change => new byte[] { 0x12, 4, 0x08, (byte)change.Type, 0x10, (byte)change.NodeId }).ToArray());
+
+    /// <summary>Parses a letter and a node id: v adds a voter, l adds a learner, r removes a member and u updates one.</summary>
+    public static ConfChange ParseChange(string word) => new(Id: 1, word[0] switch
     {
-        ConfChangeTransition transition = words.Contains("explicit") ? ConfChangeTransition.JointExplicit
-            : words.Contains("implicit") ? ConfChangeTransition.JointImplicit
-            : ConfChangeTransition.Auto;
-        return new ConfChangeV2(transition, [.. words.Where(word => word.Length > 1 && char.IsDigit(word[1])).Select(word =>
-            new ConfChangeSingle(word[0] switch
-            {
-                'v' => ConfChangeType.AddNode,
-                'l' => ConfChangeType.AddLearnerNode,
-                'r' => ConfChangeType.RemoveNode,
-                _ => ConfChangeType.UpdateNode,
-            }, ulong.Parse(word[1..])))], default);
-    }
+        'v' => ConfChangeType.AddNode,
+        'l' => ConfChangeType.AddLearnerNode,
+        'r' => ConfChangeType.RemoveNode,
+        _ => ConfChangeType.UpdateNode,
+    }, ulong.Parse(word[1..]), default);
 
     private static Func<Message, bool> Filter(string[] words)
     {

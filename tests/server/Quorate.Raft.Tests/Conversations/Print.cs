@@ -38,8 +38,9 @@ internal static class Print
         string place = entry.Index > 0 ? $"{entry.Index}@{entry.Term}" : "";
         return place + entry.Type switch
         {
-            EntryType.ConfChange => $":{Change(RaftWire.DecodeConfChange(entry.Data).ToV2())}",
-            EntryType.ConfChangeV2 => $":{Change(RaftWire.DecodeConfChangeV2(entry.Data))}",
+            EntryType.ConfChange => $":{Change(RaftWire.DecodeConfChange(entry.Data))}",
+            EntryType.ConfChangeV2 =>
+                $":V2({string.Join(' ', (RaftWire.DecodeConfChangeV2(entry.Data) ?? []).Select(Change))})",
             _ when entry.Data.Length > 16 => $":{entry.Data.Length}B",
             _ when entry.Data.Length > 0 => $":{Encoding.ASCII.GetString(entry.Data.Span)}",
             _ => "",
@@ -67,14 +68,13 @@ internal static class Print
         return text.Append(append.MustSync ? " sync" : "").ToString();
     }
 
-    private static string Change(ConfChangeV2 change) =>
-        change.LeavesJoint ? "leave" : string.Join('+', change.Changes.Select(single => single.Type switch
-        {
-            ConfChangeType.AddNode => "v",
-            ConfChangeType.AddLearnerNode => "l",
-            ConfChangeType.RemoveNode => "r",
-            _ => "u",
-        } + single.NodeId));
+    private static string Change(ConfChange change) => change.Type switch
+    {
+        ConfChangeType.AddNode => "v",
+        ConfChangeType.AddLearnerNode => "l",
+        ConfChangeType.RemoveNode => "r",
+        _ => "u",
+    } + change.NodeId;
 
     private static string Context(Message message) =>
         message.Context.Length == 0 ? ""

@@ -157,11 +157,10 @@ internal sealed class TestNode
         Assert.Equal(Applied + 1, entry.Index);
         Applied = entry.Index;
         Hash = Chain(Hash, entry);
-        if (entry.Type != EntryType.Normal)
+        Invariant.Require(entry.Type != EntryType.ConfChangeV2, "a member stops at a ConfChangeV2");
+        if (entry.Type == EntryType.ConfChange)
         {
-            ApplyChange(entry.Type == EntryType.ConfChange
-                ? RaftWire.DecodeConfChange(entry.Data).ToV2()
-                : RaftWire.DecodeConfChangeV2(entry.Data));
+            ApplyChange(RaftWire.DecodeConfChange(entry.Data));
         }
 
         OnApply(this, entry);
@@ -183,14 +182,12 @@ internal sealed class TestNode
         Raft.LogEntries.Compact(Math.Min(keepFrom, Applied));
     }
 
-    private void ApplyChange(ConfChangeV2 change)
+    private void ApplyChange(ConfChange change)
     {
         try
         {
-            // Try the change on a copy of the Raft configuration, and skip the change if no voter would remain. Never skip a
-            // change that ends joint consensus: it fails only if the leader proposed it twice, which is a bug that the
-            // test must report.
-            if (RefusesImpossibleChanges && !change.LeavesJoint)
+            // Try the change on a copy of the Raft configuration, and skip the change if no voter would remain.
+            if (RefusesImpossibleChanges)
             {
                 Configuration.From(Raft.ConfState).Apply(change);
             }

@@ -17,16 +17,15 @@ internal sealed class RandomCluster
     private readonly Invariants _invariants = new();
     private readonly RaftOptions _options;
     private readonly ConfState _initial;
-    private readonly bool _joint;
     private bool _faults = true;
     private ulong _reads;
+    private ulong _changes;
     private ulong _lastId;
 
     public RandomCluster(int seed)
     {
         _random = new Random(seed);
         int size = 1 + (2 * _random.Next(3));
-        _joint = _random.Next(2) == 0;
         _initial = new ConfState { Voters = [.. Enumerable.Range(1, size).Select(id => (ulong)id)] };
         _options = new RaftOptions
         {
@@ -34,9 +33,6 @@ internal sealed class RandomCluster
             Random = _random,
             ElectionTick = _random.Next(3, 12),
             PreVote = _random.Next(2) == 0,
-            CheckQuorum = _random.Next(2) == 0,
-            StepDownOnRemoval = _random.Next(2) == 0,
-            ConfirmsOwnReads = seed % 3 > 0,
             MaxSizePerMessage = (ulong)new[] { 0, 100, 1 << 20 }[_random.Next(3)],
             MaxInflightMessages = _random.Next(1, 9),
             MaxCommittedSizePerReady = (ulong)_random.Next(1, 300),
@@ -124,16 +120,11 @@ internal sealed class RandomCluster
             }
 
             ConfState members = leader.Raft.ConfState;
-            if (target > 0 && leader.Applied >= target && members.VotersOutgoing.Count == 0
+            if (target > 0 && leader.Applied >= target
                 && _nodes.Values.Where(node => members.Contains(node.Id))
                     .All(node => node.Applied == leader.Applied && node.Hash == leader.Hash))
             {
                 return true;
-            }
-
-            if (target > 0 && members.VotersOutgoing.Count > 0 && !members.AutoLeave)
-            {
-                leader.Raft.TryPropose([new Entry(0, 0, EntryType.ConfChangeV2, default)]);
             }
         }
 
@@ -243,18 +234,10 @@ internal sealed class RandomCluster
             AddNode();
         }
 
-        var changes = new ConfChangeSingle[_joint ? _random.Next(0, 4) : 1];
-        for (int i = 0; i < changes.Length; i++)
-        {
-            var type = (ConfChangeType)_random.Next(4);
-            changes[i] = new ConfChangeSingle(type, _nodes.Keys.ElementAt(_random.Next(_nodes.Count)));
-        }
-
-        byte[] change = _joint
-            ? RaftWire.Encode(new ConfChangeV2((ConfChangeTransition)_random.Next(3), changes, default))
-            : RaftWire.Encode(new ConfChange(0, changes[0].Type, changes[0].NodeId, default));
-        var entry = new Entry(0, 0, _joint ? EntryType.ConfChangeV2 : EntryType.ConfChange, change);
-        node.Raft.TryPropose([entry]);
+        // A request id other than 0 tells the core that a leader has appended the change.
+        var change = new ConfChange(++_changes, (ConfChangeType)_random.Next(4),
+            _nodes.Keys.ElementAt(_random.Next(_nodes.Count)), default);
+        node.Raft.TryPropose([new Entry(0, 0, EntryType.ConfChange, RaftWire.Encode(change))]);
         node.Work();
     }
 

@@ -78,7 +78,7 @@ public sealed class FollowerBacklogLimitTests
         {
             var put = new PutRequest { Key = ByteString.CopyFromUtf8($"{number}"), Value = value };
             var request = new InternalRaftRequest { Header = new() { ID = (ulong)number }, Put = put };
-            _large.Running.Loop.Node.Propose(request.ToByteArray());
+            Assert.True(_large.Running.Loop.Node.TryPropose([new Entry(0, 0, EntryType.Normal, request.ToByteArray())]));
             _large.Running.Loop.Wake();
             _cluster.Settle();
         }

@@ -208,8 +208,8 @@ internal sealed class Invariants(ClusterOfMachines cluster)
                 // A log entry can be on disk before the voter's Raft node is told so. So also count a voter that has acknowledged
                 // the entry to the leader.
                 : _acknowledged.GetValueOrDefault(voter) is var (inTerm, upTo) && inTerm == leading && upTo >= index));
-        bool Agrees(IReadOnlyList<ulong> voters) => voters.Count == 0 || voters.Count(Has) > voters.Count / 2;
-        return Agrees(configuration.Voters) && Agrees(configuration.VotersOutgoing);
+        IReadOnlyList<ulong> voters = configuration.Voters;
+        return voters.Count == 0 || voters.Count(Has) > voters.Count / 2;
     }
 
     /// <summary>
