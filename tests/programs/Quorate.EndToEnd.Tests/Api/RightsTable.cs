@@ -107,7 +107,6 @@ internal static class RightsTable
     [
         ("load", null, Right.User),
         ("revisions", null, Right.User),
-        ("verdict", null, Right.User),
         ("console/session", "{}", Right.None),
         ("console/sizes", """{"prefix":"aw==","separator":"/"}""", Right.Keys),
         ("console/relay", """{"path":"/v3/maintenance/hash","member":"{id}","request":"{}"}""", Right.Root),
