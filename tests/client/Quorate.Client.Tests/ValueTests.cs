@@ -56,6 +56,10 @@ public sealed partial class ValueTests : MemberTests
     }
 
     [Fact]
+    public void A_field_that_the_type_lacks_need_not_be_UTF8() => Assert.Equal(new Town("Bonn"), EtcdModelFactory
+        .EtcdPair("k", Encoding.Latin1.GetBytes("""{"Name":"Bonn","Near":"Köln"}""")).ReadJson(Types.Default.Town));
+
+    [Fact]
     public async Task A_JSON_watch_continues_after_an_invalid_value()
     {
         var options = new WatchOptions { StartRevision = await Etcd.PutAsync("k", "{"), WithPrevious = true };

@@ -22,7 +22,9 @@ public static class EtcdJson
         ArgumentNullException.ThrowIfNull(pair);
         try
         {
-            return JsonSerializer.Deserialize(FileText.Decode(pair.Value.Span, FileText.StrictUtf8), type);
+            // JSON begins with ASCII. Such a value is parsed in place, and the fields that the type lacks may hold any bytes.
+            return pair.Value.Span is [< 0x80, ..] ? JsonSerializer.Deserialize(pair.Value.Span, type)
+                : JsonSerializer.Deserialize(FileText.Decode(pair.Value.Span, FileText.StrictUtf8), type);
         }
         catch (Exception error) when (error is JsonException or DecoderFallbackException)
         {

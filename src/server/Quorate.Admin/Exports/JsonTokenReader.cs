@@ -82,7 +82,7 @@ internal sealed class JsonTokenReader : IDisposable
         {
             Line = (int)(error.LineNumber ?? 0) + 1;
             throw Invalid($"invalid JSON at byte {error.BytePositionInLine + 1} of the line; import reads the output of "
-                + "`etcdctl export` or `etcdctl get -w json`");
+                + "`etcdctl export` or `etcdctl get -w json`, in UTF-8 or with a byte order mark");
         }
         catch (InvalidOperationException)
         {
