@@ -5,7 +5,8 @@ namespace Quorate.Client.DependencyInjection;
 
 /// <summary>
 /// Reports the cluster as healthy if it answers a linearizable read. The error "permission denied" counts as an answer, like in
-/// etcd's own health check.
+/// etcd's own health check. The result is degraded while a background task of the client, such as an election or a registration,
+/// is denied its keys.
 /// </summary>
 public sealed class EtcdHealthCheck(EtcdClient client) : IHealthCheck
 {
@@ -18,16 +19,19 @@ public sealed class EtcdHealthCheck(EtcdClient client) : IHealthCheck
         {
             RangeResult read = await client.RangeAsync(Key, new RangeOptions { KeysOnly = true }, cancellationToken)
                 .ConfigureAwait(false);
-            return HealthCheckResult.Healthy($"revision {read.Revision}");
+            return Answered($"revision {read.Revision}");
         }
         catch (EtcdException error) when (error is { Code: StatusCode.PermissionDenied }
             or { Kind: EtcdErrorKind.PermissionDenied })
         {
-            return HealthCheckResult.Healthy();
+            return Answered(null);
         }
         catch (EtcdException error)
         {
             return new HealthCheckResult(context.Registration.FailureStatus, error.Message, error);
         }
     }
+
+    private HealthCheckResult Answered(string? description) =>
+        client.Denial?.Text is { } denial ? HealthCheckResult.Degraded(denial) : HealthCheckResult.Healthy(description);
 }

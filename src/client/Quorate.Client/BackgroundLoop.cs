@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Quorate.Client.Connections;
 using Quorate.Protocol;
 
 namespace Quorate.Client;
@@ -8,8 +9,12 @@ namespace Quorate.Client;
 /// pause, so no exception from the cluster or from a user's code ends the loop.
 /// </summary>
 /// <param name="activity">What the loop does, as the subject of a sentence: "The election jobs".</param>
-internal sealed partial class BackgroundLoop(string activity, ILogger logger, TimeProvider time)
+/// <param name="denial">Where to record that the user lacks a permission; null for nowhere.</param>
+internal sealed partial class BackgroundLoop(string activity, ILogger logger, TimeProvider time, RecentDenial? denial = null)
 {
+    private const string DenialRemedy =
+        "Grant the client's user these keys, or put them below its prefix with the setting namespace";
+
     private static readonly TimeSpan s_shortestPause = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan s_longestPause = TimeSpan.FromSeconds(4);
 
@@ -58,14 +63,22 @@ internal sealed partial class BackgroundLoop(string activity, ILogger logger, Ti
     /// </summary>
     public async Task BackOffAsync(Exception error, CancellationToken cancellation)
     {
+        // Unlike an outage, a denial lasts until somebody changes the settings or the permissions.
+        bool isDenied = error is EtcdException { Kind: EtcdErrorKind.PermissionDenied };
+        string reason = isDenied ? $"{error.Message}. {DenialRemedy}" : error.Message;
+        if (isDenied)
+        {
+            denial?.Record($"{activity} fails: {reason}");
+        }
+
         LogLevel level = LogLevel.Debug;
         if (_logged is not { } last || last.Message != error.Message || time.GetElapsedTime(last.At) >= s_reminder)
         {
             _logged = (error.Message, time.GetTimestamp());
-            level = error is EtcdException ? LogLevel.Warning : LogLevel.Error;
+            level = error is EtcdException && !isDenied ? LogLevel.Warning : LogLevel.Error;
         }
 
-        Log(() => LogFailed(level, activity, error.Message, error is EtcdException ? null : error));
+        Log(() => LogFailed(level, activity, reason, error is EtcdException ? null : error));
         if (time.GetElapsedTime(_attemptBegan) > s_longestPause)
         {
             _pause = s_shortestPause;

@@ -114,7 +114,7 @@ public partial class EtcdClient
 
     /// <summary>Creates a loop that restarts a background task after errors, with this client's logger and clock.</summary>
     internal BackgroundLoop CreateLoop(string activity) =>
-        new(activity, Options.LoggerFactory.CreateLogger(ClientTelemetry.Name), Options.TimeProvider);
+        new(activity, Options.LoggerFactory.CreateLogger(ClientTelemetry.Name), Options.TimeProvider, Denial);
 
     /// <summary>Renews a lease once. In the answer, the time to live is 0 if the lease does not exist.</summary>
     /// <remarks>A lease can be renewed twice without harm, so the request may be repeated like a read.</remarks>

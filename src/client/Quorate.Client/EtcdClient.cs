@@ -16,11 +16,14 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
     private readonly KeyNamespace? _namespace;
     private readonly ConnectionWithLeases? _connection;
     private readonly WatchStreamPool? _watches;
+    private readonly bool _ownsConnection;
 
     public EtcdClient(EtcdClientOptions options)
     {
         _connection = new ConnectionWithLeases(options);
         _watches = new WatchStreamPool(_connection);
+        _namespace = options.Namespace is { Length: > 0 } prefix ? new KeyNamespace(((EtcdBytes)prefix).Wire) : null;
+        _ownsConnection = true;
     }
 
     /// <param name="endpoints">
@@ -44,6 +47,9 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
     public virtual EtcdClientOptions Options => Connection.Options;
 
     internal ConnectionWithLeases Connection => _connection ?? throw NotMockedErrors.NotOverridden(this);
+
+    /// <summary>Null for a mock.</summary>
+    internal RecentDenial? Denial => _connection?.Denial;
 
     internal WatchStreamPool Watches => _watches ?? throw NotMockedErrors.NotOverridden(this);
 
@@ -80,9 +86,8 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
     public virtual Task AuthenticateAsync(CancellationToken cancellation = default) =>
         Connection.AuthenticateAsync(null, cancellation);
 
-    /// <summary>Closes all connections and stops the renewal of leases. For a client of a namespace, it does nothing.</summary>
-    public virtual ValueTask DisposeAsync() =>
-        _namespace is null && _connection is not null ? _connection.DisposeAsync() : default;
+    /// <summary>Closes all connections and stops the renewal of leases. It does nothing after <c>InNamespace</c>.</summary>
+    public virtual ValueTask DisposeAsync() => _ownsConnection ? Connection.DisposeAsync() : default;
 
     /// <summary>Does what <see cref="DisposeAsync"/> does, and blocks until it is done.</summary>
     public virtual void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();

@@ -17,7 +17,7 @@ internal sealed partial class LeaderElectedService<
         .Any(constructor => constructor.GetParameters().Any(parameter => parameter.ParameterType == typeof(Leadership)));
 
     private readonly ILogger _logger = logger;
-    private readonly BackgroundLoop _loop = new($"The election {name}", logger, client.Options.TimeProvider);
+    private readonly BackgroundLoop _loop = new($"The election {name}", logger, client.Options.TimeProvider, client.Denial);
     private readonly LeaseRevokeTimeout _budget = services.GetRequiredService<LeaseRevokeTimeout>();
     private readonly SemaphoreSlim _leading = new(1, 1);
 

@@ -34,7 +34,8 @@ internal sealed partial class RegistrationService(EtcdClient client, string name
             (key, value) = ($"{key}.json", ToJson(uri));
         }
 
-        _registering = new BackgroundLoop($"The registration {key}", _logger, client.Options.TimeProvider).RunAsync(async stop =>
+        var loop = new BackgroundLoop($"The registration {key}", _logger, client.Options.TimeProvider, client.Denial);
+        _registering = loop.RunAsync(async stop =>
         {
             _registration ??= await client.RegisterAsync(key, value, options.Ttl, stop).ConfigureAwait(false);
             LogRegistered(key, address);

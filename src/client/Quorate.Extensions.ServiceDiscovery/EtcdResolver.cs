@@ -19,7 +19,7 @@ internal sealed class EtcdResolver(EtcdClient client, string prefix, ResolverOpt
     public override void Start(Action<ResolverResult> listener) => _ = Task.Run(async () =>
     {
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(closing, _disposed.Token);
-        await new BackgroundLoop($"The discovery of the service {prefix}", logger, client.Options.TimeProvider)
+        await new BackgroundLoop($"The discovery of the service {prefix}", logger, client.Options.TimeProvider, client.Denial)
             .RunAsync(stop => FollowAsync(listener, stop), ended.Token).ConfigureAwait(false);
     });
 

@@ -10,7 +10,8 @@ namespace Quorate.Extensions.ServiceDiscovery;
 internal sealed class ServiceDirectory(EtcdClient client, string prefix, ILogger logger) : IAsyncDisposable, IDisposable
 {
     private readonly Lock _lock = new();
-    private readonly BackgroundLoop _loop = new($"The discovery of the services {prefix}", logger, client.Options.TimeProvider);
+    private readonly BackgroundLoop _loop =
+        new($"The discovery of the services {prefix}", logger, client.Options.TimeProvider, client.Denial);
     private readonly RegistrationWatch _watch = new(client, prefix, logger);
     private readonly Dictionary<string, CancellationTokenSource> _changes = new(StringComparer.OrdinalIgnoreCase);
     private readonly CancellationTokenSource _closing = new();

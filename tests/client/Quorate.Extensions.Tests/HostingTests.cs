@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Quorate.Client.DependencyInjection;
 
@@ -37,6 +38,52 @@ public sealed class HostingTests
         await other.StopAsync();
         Assert.Empty(runs.Current);
         Assert.Equal(1, runs.Most);
+    }
+
+    [Theory]
+    [InlineData("")]
+    [InlineData(";namespace=/pay/")]
+    public async Task A_host_whose_user_has_one_prefix_needs_it_as_its_namespace_and_is_degraded_without(string setting)
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        await etcd.Client.AddUserAsync("root", "secret");
+        await etcd.Client.GrantRoleAsync("root", "root");
+        await etcd.Client.AddUserAsync("pay", "secret");
+        await etcd.Client.AddRoleAsync("pay");
+        await etcd.Client.GrantPermissionAsync("pay", KeyRange.Prefix("/pay/"), mayRead: true, mayWrite: true);
+        await etcd.Client.GrantRoleAsync("pay", "pay");
+        await etcd.Client.EnableAuthAsync();
+        var logs = new RecordingLogs();
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        string login = $"{etcd.Endpoints[0]};callTimeout=1m;password=secret;user=";
+        builder.Configuration.AddInMemoryCollection([new("ConnectionStrings:etcd", $"{login}pay{setting}")]);
+        builder.Services.AddSingleton<Microsoft.Extensions.Logging.ILoggerFactory>(logs).AddSingleton(new Runs());
+        builder.Services.AddEtcdClient("etcd");
+        builder.Services.AddHealthChecks().AddEtcd();
+        builder.Services.AddLeaderElected<Worker>("jobs/cleanup");
+        builder.Services.AddEtcdRegistration("web", "http://10.0.0.7");
+        using IHost host = builder.Build();
+        await host.StartAsync();
+        async Task<HealthReportEntry> CheckAsync() =>
+            (await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync()).Entries.Single().Value;
+
+        if (setting.Length == 0)
+        {
+            string[] errors = ["Error: The election jobs/cleanup", "Error: The registration services/"];
+            await Eventually.HoldsAsync(() => errors
+                .All(start => logs.Lines.Any(line => line.StartsWith(start, StringComparison.Ordinal))));
+            await Eventually.HoldsAsync(async () => (await CheckAsync()).Status == HealthStatus.Degraded);
+            Assert.Contains("namespace", (await CheckAsync()).Description);
+        }
+        else
+        {
+            await using var root = new EtcdClient($"{login}root");
+            await Eventually.HoldsAsync(async () => await root.CountAsync(KeyRange.Prefix("/pay/jobs/cleanup/")) == 1
+                && await root.CountAsync(KeyRange.Prefix("/pay/services/web/")) == 1);
+            Assert.Equal(HealthStatus.Healthy, (await CheckAsync()).Status);
+        }
+
+        await host.StopAsync();
     }
 
     /// <summary>Also checks that the registration is deleted when its .NET host stops.</summary>

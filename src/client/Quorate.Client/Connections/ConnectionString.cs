@@ -14,6 +14,7 @@ internal static class ConnectionString
             ["user"] = (settings, value) => settings.User = value,
             ["password"] = (settings, value) => settings.Password = value,
             ["token"] = (settings, value) => settings.Token = value,
+            ["namespace"] = (settings, value) => settings.Namespace = value,
             ["profile"] = (settings, value) => settings.Profile = value,
             ["authorityFile"] = (settings, value) => settings.AuthorityFile = value,
             ["certificateFile"] = (settings, value) => settings.CertificateFile = value,

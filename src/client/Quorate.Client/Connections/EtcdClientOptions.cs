@@ -104,6 +104,12 @@ public sealed record EtcdClientOptions
     public string? Token { get; init; }
 
     /// <summary>
+    /// A prefix, such as "/pay/", that the client adds to all keys, locks and elections, as <see cref="EtcdClient.InNamespace"/>
+    /// does; null or empty for none.
+    /// </summary>
+    public string? Namespace { get; init; }
+
+    /// <summary>
     /// The TLS options for https endpoints; null for the defaults of the system. <see cref="EtcdTls"/> creates them from files.
     /// </summary>
     public SslClientAuthenticationOptions? Tls { get; init; }

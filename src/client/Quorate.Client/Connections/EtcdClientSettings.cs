@@ -34,6 +34,9 @@ public sealed class EtcdClientSettings
     /// <inheritdoc cref="EtcdClientOptions.Token"/>
     public string? Token { get; set; }
 
+    /// <inheritdoc cref="EtcdClientOptions.Namespace"/>
+    public string? Namespace { get; set; }
+
     /// <inheritdoc cref="EtcdClientOptions.Profile"/>
     public string? Profile { get; set; }
 
@@ -103,6 +106,7 @@ public sealed class EtcdClientSettings
             User = User ?? options.User,
             Password = Password ?? options.Password,
             Token = Token ?? options.Token,
+            Namespace = Namespace ?? options.Namespace,
             Profile = Profile ?? options.Profile,
             AuthorityFile = AuthorityFile ?? options.AuthorityFile,
             CertificateFile = CertificateFile ?? options.CertificateFile,

@@ -6,9 +6,11 @@ namespace Quorate.Client.Leasing;
 internal sealed class ConnectionWithLeases : ClusterConnection
 {
     public ConnectionWithLeases(EtcdClientOptions options)
-        : base(options) => Leases = new LeaseKeeper(this);
+        : base(options) => (Leases, Denial) = (new LeaseKeeper(this), new RecentDenial(Options.TimeProvider));
 
     public LeaseKeeper Leases { get; }
+
+    public RecentDenial Denial { get; }
 
     public override async ValueTask DisposeAsync()
     {
