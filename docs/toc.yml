@@ -26,6 +26,7 @@
     - href: operations/configuring.md
     - href: operations/securing.md
     - href: operations/authentication.md
+    - href: operations/company-certificates.md
     - href: operations/limits.md
     - href: operations/backups.md
     - href: operations/restore.md

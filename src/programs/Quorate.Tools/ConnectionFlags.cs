@@ -154,7 +154,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     public static ClientProfile WarnOfExpiry(ClientProfile profile)
     {
         DateTimeOffset now = DateTimeOffset.UtcNow;
-        var expiry = CertificateExpiry.Of(profile.Read().TargetCertificate, backdating: CertificateAuthority.ClockTolerance);
+        CertificateExpiry expiry = CallerLifetime.ExpiryOf(profile.Read().TargetCertificate);
         if (now > expiry.Warning)
         {
             Console.Error.WriteLine($"Warning: {profile.Path} {expiry.Describe(now)}. Renew it with `etcdctl cluster issue`.");

@@ -117,9 +117,6 @@ internal sealed partial class AuthStore
         return _tokens is SimpleTokens ? view.Identify(user) : new AuthInfo(user, revision);
     }
 
-    /// <summary>Identifies a caller by the user name in its client certificate, which must have been verified already.</summary>
-    internal AuthInfo ResolveCertified(string name) => View.Identify(name);
-
     /// <summary>
     /// Returns the same caller with the current auth revision. Returns null if the caller may have lost its token or any
     /// permission since it was identified.

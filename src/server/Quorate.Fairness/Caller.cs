@@ -10,7 +10,7 @@ internal sealed class Caller(string user, EndPoint? remote)
     /// <summary>The member itself, or a client whose connection is not known.</summary>
     public static readonly Caller None = new("", null);
 
-    /// <summary>The authenticated user, or else the common name of the certificate; empty if there is neither.</summary>
+    /// <summary>The authenticated user, or else the name in the certificate; empty if there is neither.</summary>
     public string User => user;
 
     /// <summary>The client's IP address and port; null for a Unix socket, or if the connection is not known.</summary>

@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Etcdctl.Commands;
+using Quorate.Protocol.Transport.Issuing;
 using Quorate.Server.Hosting;
 
 namespace Quorate.Tools.Tests;
@@ -30,6 +31,48 @@ public sealed class SecretCommandTests : IDisposable
         Assert.True(Read("go/peer.crt").MatchesHostname("10.0.0.4") && Read("go/server.crt").MatchesHostname("go.example"));
         Assert.All(Directory.GetFiles(_directory, "*", SearchOption.AllDirectories), path => Assert.True(
             OperatingSystem.IsWindows() || File.GetUnixFileMode(path) == (UnixFileMode.UserRead | UnixFileMode.UserWrite)));
+    }
+
+    [Fact]
+    public async Task External_CAs_are_added_kept_through_a_rotation_and_withdrawn_and_enter_no_credentials()
+    {
+        new ExternalIssuer(_directory, "one").Issue("leaf", "CN=ann");
+        string second = ClusterSecret.FingerprintOf(new ExternalIssuer(_directory, "two").Certificate);
+        async Task<string> ListAsync() => string.Join(' ', (await RunAsync("cluster secret show ~/s")).Output.Split('\n')
+            .Where(line => line.StartsWith("external client: ", StringComparison.Ordinal)).Select(line => line.Split('"')[1]));
+
+        await SucceedsAsync("cluster secret new ~/s");
+        await SucceedsAsync("cluster secret trust ~/s ~/one-ca.crt");
+        await SucceedsAsync("cluster secret trust ~/s ~/one-ca.crt");
+        await SucceedsAsync("--cluster-secret=~/s cluster secret trust ~/two-ca.crt");
+        Assert.Contains("is not a CA", (await RunAsync("cluster secret trust ~/s ~/leaf.crt")).Error);
+        await SucceedsAsync("cluster secret rotate ~/s");
+        await SucceedsAsync("cluster secret retire ~/s --force");
+        Assert.Equal("CN=one CN=two", await ListAsync());
+
+        await SucceedsAsync("--cluster-secret=~/s cluster issue a --pem --out=~/a");
+        string own = await File.ReadAllTextAsync($"{_directory}/a/ca.crt");
+        Assert.Equal(2, own.Split("BEGIN").Length);
+        Assert.Equal(own, (await RunAsync("cluster secret show ~/s --ca=client")).Output.ReplaceLineEndings("\n"));
+        Assert.Contains("own CA", (await RunAsync("cluster secret trust ~/s ~/a/ca.crt")).Error);
+
+        await SucceedsAsync("cluster secret distrust ~/s ~/one-ca.crt");
+        Assert.Equal("CN=two", await ListAsync());
+        Assert.Contains("is neither", (await RunAsync("cluster secret distrust ~/s ~/one-ca.crt")).Error);
+        await SucceedsAsync($"cluster secret distrust ~/s {second}");
+        Assert.Equal("", await ListAsync());
+    }
+
+    [Fact]
+    public async Task A_SPIFFE_ID_is_not_split_into_a_name_and_a_password()
+    {
+        await using EtcdServer server = await StartAsync();
+        string root = $"--cluster-secret={_directory}/s --endpoints={server.ClientUrls[0]} {Patient}";
+
+        (_, string output, _) = await InProcessEtcdctl.RunAsync(
+            [.. $"{root} user add spiffe://corp/a --interactive=false".Split(' ')], "secret\n");
+
+        Assert.Equal("User spiffe://corp/a created", output.Trim());
     }
 
     [Theory]

@@ -30,6 +30,13 @@ internal static class SecretRotationCheck
                 + $"{(isCutOff ? ", so new connections between the members fail" : "")}. Copy the file of {source.Label} there");
         }
 
+        MemberObservation newest = holders.MaxBy(member => member.Secret!.ExternalChanged)!;
+        if (Array.FindAll(holders, member => member.Secret!.ExternalChanged != newest.Secret!.ExternalChanged) is [_, ..] behind)
+        {
+            return new Concern(ConcernKind.SecretRotation, 0, "The last change of the external client CAs is missing on "
+                + $"{Labels(behind)}. Copy the cluster secret of {newest.Label} there, and upgrade members of 0.9.0");
+        }
+
         return latest.TrustsPrevious ? Retirement(members, holders) : null;
     }
 

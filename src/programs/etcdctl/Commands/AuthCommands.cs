@@ -17,7 +17,7 @@ internal static class AuthCommands
     private static readonly Flag<string> s_newUserPassword = Flag.Text("new-user-password", "",
         "Password of the new user; ignored with --no-password");
     private static readonly Flag<bool> s_noPassword = Flag.Boolean("no-password",
-        "Create a user without a password, who authenticates by the common name of a TLS client certificate");
+        "Create a user without a password, who authenticates by the common name or the URI of a TLS client certificate");
     private static readonly Flag<bool> s_prefix = Flag.Boolean("prefix",
         "The permission covers all keys that begin with the given key");
     private static readonly Flag<bool> s_fromKey = Flag.Boolean("from-key",
@@ -124,8 +124,9 @@ internal static class AuthCommands
         {
             password = context.Flags.Get(s_newUserPassword);
         }
-        else if (name.Contains(':', StringComparison.Ordinal))
+        else if (name.Contains(':', StringComparison.Ordinal) && !name.StartsWith("spiffe://", StringComparison.Ordinal))
         {
+            // This is NAME:PASSWORD. Split in that way, a SPIFFE ID would create the user "spiffe" with a known password.
             string[] parts = name.Split(':', 2);
             (name, password) = (parts[0], parts[1]);
             if (name.Length == 0)

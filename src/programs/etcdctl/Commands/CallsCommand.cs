@@ -15,7 +15,7 @@ internal static class CallsCommand
     private static readonly Flag<bool> s_prefix = Flag.Boolean("prefix",
         "Show the calls on all keys that begin with the given key; the default for a key that ends with a slash");
     private static readonly Flag<string> s_caller = Flag.Text("caller", "",
-        "Show only the calls of this user, or of certificates with this common name");
+        "Show only the calls of this user, or of certificates with this name");
     private static readonly Flag<IReadOnlyList<string>> s_kind = Flag.List("kind", "",
         "Kinds of calls: write, delete, admin, failed (includes refused), slow, login or all. By default, all but login with "
         + "a key or --caller, and otherwise delete and admin")

@@ -12,14 +12,17 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The commands "cluster secret", which create and change the file with a cluster's CAs.</summary>
 internal static class ClusterSecretCommands
 {
+    private const string External = "external client";
+
     private static readonly Flag<string> s_trustPeerCa = Flag.Text("trust-peer-ca", "",
         "File with the peer CAs of a running cluster, which stay trusted until they are retired");
     private static readonly Flag<string> s_trustClientCa = Flag.Text("trust-client-ca", "",
-        "File with the CAs of a running cluster's client and server certificates, which stay trusted likewise");
+        "File with the CAs of a running cluster's client and server certificates, which stay trusted likewise. "
+        + "To keep a CA for good, use cluster secret trust");
     private static readonly Flag<bool> s_force = Flag.Boolean("force",
         "Do not ask the cluster. Members and clients that still depend on the previous CAs lose their access");
     private static readonly Flag<string> s_ca = Flag.Choice("ca", "", ["peer", "client"],
-        "Print only the trusted CAs of a port as PEM: peer or client. It overrides --write-out");
+        "Print only the CAs of a port as PEM, without external ones: peer or client. It overrides --write-out");
     public static readonly Flag<TimeSpan> Lifetime = Flag.LongDuration("lifetime", "87600h", "Lifetime of the new CAs")
         .Where(lifetime => lifetime.TotalSeconds >= 1, "must be at least 1s");
 
@@ -39,6 +42,15 @@ internal static class ClusterSecretCommands
             "Removes the previous CAs from a cluster secret, after checking that the cluster no longer uses them",
             "etcdctl --endpoints=10.0.0.1 cluster secret retire cluster.secret",
             flags => flags.Add(s_force, CommonFlags.SimpleOrJson), RetireAsync),
+        new("cluster secret trust", "<file> <CA file> [options]",
+            "Adds external client CAs to a cluster secret. Their certificates can log in as any user except root, and they stay "
+            + "through rotations",
+            "etcdctl cluster secret trust cluster.secret company-ca.crt", flags => flags.Add(CommonFlags.SimpleOrJson),
+            context => Task.FromResult(Trust(context))),
+        new("cluster secret distrust", "<file> <CA file or fingerprint> [options]",
+            "Withdraws external client CAs from a cluster secret. Members that get the file disconnect the callers of those CAs",
+            "etcdctl cluster secret distrust cluster.secret company-ca.crt", flags => flags.Add(CommonFlags.SimpleOrJson),
+            context => Task.FromResult(Distrust(context))),
         new("cluster secret show", "<file> [options]", "Prints the generation and the CAs of a cluster secret, but not its keys",
             "etcdctl cluster secret show cluster.secret --ca=client > ca.crt",
             flags => flags.Add(s_ca, CommonFlags.SimpleOrJson),
@@ -104,13 +116,58 @@ internal static class ClusterSecretCommands
         return SecretRotationCheck.Find(members) is { Command: null } unfinished ? unfinished.ToString() : null;
     }
 
+    private static int Trust(CtlContext context)
+    {
+        (string path, string file) = ReadPathAndCa(context);
+        ClusterSecret secret = ClusterSecret.Open(path).Read();
+        X509Certificate2Collection added = PemFile.Certificates(file, PemFile.Read(file));
+        foreach (X509Certificate2 ca in added)
+        {
+            string? fault = ca.Extensions.OfType<X509BasicConstraintsExtension>().Any(each => each.CertificateAuthority) switch
+            {
+                false => "is not a CA",
+                _ when ca.Equals(secret.Clients.Certificate) || ca.Equals(secret.Peers.Certificate) => "is the secret's own CA",
+                _ => null,
+            };
+            if (fault is not null)
+            {
+                throw new CommandException(ExitCodes.Error, $"{GoText.Quote(ca.Subject)} in {file} {fault}");
+            }
+        }
+
+        return ReplaceExternal(context, path, secret, secret.Clients.External.UnionBy(added, ClusterSecret.FingerprintOf));
+    }
+
+    private static int Distrust(CtlContext context)
+    {
+        (string path, string which) = ReadPathAndCa(context);
+        ClusterSecret secret = ClusterSecret.Open(path).Read();
+        IEnumerable<string> withdrawn = File.Exists(which)
+            ? PemFile.Certificates(which, PemFile.Read(which)).Select(ClusterSecret.FingerprintOf) : [which];
+        X509Certificate2[] kept = [.. secret.Clients.External.ExceptBy(withdrawn, ClusterSecret.FingerprintOf)];
+        return kept.Length < secret.Clients.External.Count ? ReplaceExternal(context, path, secret, kept)
+            : throw new CommandException(ExitCodes.Error, $"{GoText.Quote(which)} is neither the file nor the fingerprint of an "
+                + $"external CA of {path}. `etcdctl cluster secret show` lists them");
+    }
+
+    private static int ReplaceExternal(CtlContext context, string path, ClusterSecret secret, IEnumerable<X509Certificate2> cas)
+    {
+        secret = secret.WithExternal([.. cas], DateTimeOffset.UtcNow);
+        PrivateFile.Replace(path, secret.Export());
+        return Print(context, secret, string.Join('\n', secret.Clients.External.Select(ca => Describe(External, ca))
+            .DefaultIfEmpty("There are no external CAs.").Append($"Changed {path}. Copy it to each member.")));
+    }
+
+    private static string Describe(string use, X509Certificate2 ca) =>
+        $"{use}: {GoText.Quote(ca.Subject)} {CertificateExpiry.Of(ca).Describe(DateTimeOffset.UtcNow)}"
+        + (use == External ? $", fingerprint {ClusterSecret.FingerprintOf(ca)}" : "");
+
     private static int Show(CtlContext context)
     {
         ClusterSecret secret = ClusterSecret.Open(ReadPath(context)).Read();
         if (!context.Flags.IsSet(s_ca))
         {
-            return Print(context, secret, string.Join('\n', ListCas(secret).Select(each =>
-                $"{each.Use}: {GoText.Quote(each.Ca.Subject)} {CertificateExpiry.Of(each.Ca).Describe(DateTimeOffset.UtcNow)}")
+            return Print(context, secret, string.Join('\n', ListCas(secret).Select(each => Describe(each.Use, each.Ca))
                 .Prepend($"generation {secret.Generation}, fingerprint {secret.Fingerprint}")));
         }
 
@@ -124,6 +181,7 @@ internal static class ClusterSecretCommands
         ("peer", secret.Peers.Certificate), ("client", secret.Clients.Certificate),
         .. secret.Peers.Previous.Select(each => ("previous peer", each)),
         .. secret.Clients.Previous.Select(each => ("previous client", each)),
+        .. secret.Clients.External.Select(each => (External, each)),
     ];
 
     private static string ReadPath(CtlContext context) => context.Arguments switch
@@ -131,6 +189,13 @@ internal static class ClusterSecretCommands
         [{ Length: > 0 } path and not "-"] => path,
         [] when context.Flags.Get(ConnectionFlags.SecretFile) is { Length: > 0 } path => path,
         _ => throw CommandException.BadArguments($"{context.Command.Path} takes the path of one file"),
+    };
+
+    private static (string Path, string Ca) ReadPathAndCa(CtlContext context) => context.Arguments switch
+    {
+        [{ Length: > 0 } path and not "-", { Length: > 0 } ca] => (path, ca),
+        [{ Length: > 0 } ca] when context.Flags.Get(ConnectionFlags.SecretFile) is { Length: > 0 } path => (path, ca),
+        _ => throw CommandException.BadArguments($"{context.Command.Path} takes the path of the secret, and then the CA"),
     };
 
     private static int Print(CtlContext context, ClusterSecret secret, string text)
@@ -143,6 +208,7 @@ internal static class ClusterSecretCommands
             {
                 json.Name("use").Text(each.Use);
                 json.Name("subject").Text(each.Ca.Subject);
+                json.Name("fingerprint").Text(ClusterSecret.FingerprintOf(each.Ca));
                 json.Name("expires").Text($"{CertificateExpiry.Of(each.Ca).End:s}Z");
             }));
         }));

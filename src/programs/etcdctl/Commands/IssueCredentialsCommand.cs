@@ -12,7 +12,8 @@ internal sealed class IssueCredentialsCommand(CtlContext context, ClusterSecret 
 {
     private static readonly Flag<string> s_for = Flag.Choice("for", "user", ["user", "json", "proxy", "member"],
         "Who gets the credentials. user: the certificate authenticates the user "
-        + "<name>. json: a client of the JSON gateway, which also needs a password. proxy: a gRPC proxy. member: Go etcd");
+        + "<name>. json: it names no user, for a client with a password, as Go etcd's JSON gateway demands. "
+        + "proxy: a gRPC proxy. member: Go etcd");
     private static readonly Flag<bool> s_pem = Flag.Boolean("pem",
         "Write PEM files into a directory instead of a profile. Only --for=user can have a profile");
     private static readonly Flag<IReadOnlyList<string>> s_hosts = Flag.List("hosts", "",
@@ -106,9 +107,9 @@ internal sealed class IssueCredentialsCommand(CtlContext context, ClusterSecret 
             throw CommandException.BadArguments($"{GoText.Quote(wrong)} in --hosts is neither a host name nor an IP address");
         }
 
-        // A common name would authenticate the holder as that user, so only certificates for users get one. In particular, the
-        // JSON gateway refuses client certificates that have one, and the certificate of a member or a proxy must not
-        // authenticate anybody as a user.
+        // A common name would authenticate the holder as that user, so only certificates for users get one. Go etcd's JSON
+        // gateway refuses client certificates that have one, and the certificate of a member or a proxy must not authenticate
+        // anybody as a user.
         var nameless = new Identity(name, User: null);
         Identity member = nameless with { Hosts = [.. hosts, "localhost", "127.0.0.1", "::1"] };
         return Kind switch

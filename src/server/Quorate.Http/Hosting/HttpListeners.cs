@@ -129,6 +129,7 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
         addServices?.Invoke(builder.Services);
         WebApplication application = builder.Build();
         application.Use(HalfClose.HandleAsync);
+        application.Use(TlsAcceptor.PassOnNoticeAsync);
         map(application);
         return application;
     }

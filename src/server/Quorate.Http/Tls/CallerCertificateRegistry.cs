@@ -55,7 +55,8 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
 
     /// <summary>
     /// Returns the connected and the recently disconnected callers whose certificates an operator has to renew. That excludes
-    /// holders of the cluster secret, which issue their own, and connections that this member has opened.
+    /// holders of the cluster secret, which issue their own, callers of external CAs, and connections that this member has
+    /// opened.
     /// </summary>
     public IReadOnlyList<Caller> List()
     {
@@ -89,7 +90,8 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
 
     /// <summary>
     /// Returns the callers whose certificates expire soon or have expired: those that are connected, and those that were
-    /// connected or refused recently, at most 25 hours ago. It leaves out the same kinds of callers as <c>List</c>.
+    /// connected or refused recently, at most 25 hours ago. It leaves out the same kinds of callers as <c>List</c>, and those
+    /// with short-lived certificates, which are meant to expire.
     /// </summary>
     public IReadOnlyList<Caller> ListExpiring()
     {
@@ -102,9 +104,8 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
                 : [.. byIsExpiring[false].Where(each => each.IsListed).Select(each => (each.Owner, each.Address))];
             foreach ((string key, (Caller caller, long timestamp)) in _expiring)
             {
-                // A caller with a short-lived certificate is remembered only as long as that certificate's warning period lasts,
-                // or as long as any disconnected caller ("memory") if that is longer. A certificate that is valid for an hour is
-                // not worth a day of warnings.
+                // A caller is remembered only as long as its certificate's warning period lasts, or as long as any disconnected
+                // caller ("memory") if that is longer.
                 TimeSpan age = time.GetElapsedTime(timestamp);
                 if (age > s_expiryMemory || (age > memory && age > caller.Expiry.End - caller.Expiry.Warning)
                     || renewed.Contains((caller.Owner, caller.Address)))
@@ -118,11 +119,11 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
     }
 
     /// <summary>
-    /// Closes the connections whose certificates these CAs would not have accepted. Each certificate is checked as of the time of
+    /// Closes the connections whose certificates this CA would not have accepted. Each certificate is checked as of the time of
     /// its handshake, so a connection is not closed merely because its certificate has expired since.
     /// </summary>
     /// <returns>The callers of the closed connections.</returns>
-    public IReadOnlyList<Caller> CloseUntrusted(TrustAnchors anchors)
+    public IReadOnlyList<Caller> CloseUntrusted(CertificateAuthority authority)
     {
         Entry[] entries;
         lock (_lock)
@@ -130,7 +131,7 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
             entries = [.. _open];
         }
 
-        Entry[] untrusted = Array.FindAll(entries, each => !each.IsTrustedBy(anchors));
+        Entry[] untrusted = Array.FindAll(entries, each => !each.IsTrustedBy(authority));
         lock (_lock)
         {
             _open.ExceptWith(untrusted);
@@ -140,7 +141,8 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
         return [.. untrusted.Select(each => each.Caller)];
     }
 
-    private bool IsExpiring(Caller caller) => caller.IsListed && time.GetUtcNow() > caller.Expiry.Warning;
+    private bool IsExpiring(Caller caller) =>
+        caller is { IsListed: true, IsShortLived: false } && time.GetUtcNow() > caller.Expiry.Warning;
 
     private void RememberIfExpiring(Caller caller)
     {
@@ -172,12 +174,17 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
     {
         public bool IsDialed { get; init; }
 
-        public bool IsListed => !HoldsSecret && !IsDialed;
+        /// <summary>Whether an external CA vouches for the caller, so that no rotation concerns it.</summary>
+        public bool IsExternal { get; init; }
+
+        /// <summary>Whether the connection ends when the certificate expires.</summary>
+        public bool IsShortLived { get; init; }
+
+        public bool IsListed => !HoldsSecret && !IsDialed && !IsExternal;
 
         public static Caller Of(X509Certificate2 certificate, EndPoint? source) =>
             new(Identity.OwnerOf(certificate), (source as IPEndPoint)?.Address, certificate.Issuer,
-                CertificateExpiry.Of(certificate, backdating: CertificateAuthority.ClockTolerance),
-                Identity.IsOfHolder(certificate), DateTime.UtcNow);
+                CallerLifetime.ExpiryOf(certificate), Identity.IsOfHolder(certificate), DateTime.UtcNow);
 
         public override string ToString() => Address is null ? Owner : $"{Owner} at {Address}";
     }
@@ -185,17 +192,19 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
     private sealed class Entry(CallerCertificateRegistry registry, Caller caller, IReadOnlyList<byte[]> chain, Action close)
         : IDisposable
     {
-        private TrustAnchors? _trusting;
+        private CertificateAuthority? _trusting;
 
-        public Caller Caller => caller;
+        public Caller Caller { get; private set; } = caller;
 
-        public bool IsTrustedBy(TrustAnchors anchors)
+        public bool IsTrustedBy(CertificateAuthority authority)
         {
-            if (_trusting != anchors)
+            if (_trusting != authority)
             {
                 X509Certificate2[] sent = [.. chain.Select(X509CertificateLoader.LoadCertificate)];
-                string usage = caller.IsDialed ? CertificateTrust.ServerUsage : CertificateTrust.ClientUsage;
-                _trusting = anchors.GetError(sent, usage, caller.Accepted) is null ? anchors : null;
+                bool isExternal = false;
+                string? error = Caller.IsDialed ? authority.Anchors.GetError(sent, CertificateTrust.ServerUsage, Caller.Accepted)
+                    : authority.GetCallerError(sent, Caller.Accepted, out isExternal);
+                (_trusting, Caller) = error is null ? (authority, Caller with { IsExternal = isExternal }) : (null, Caller);
                 Array.ForEach(sent, each => each.Dispose());
             }
 

@@ -5,10 +5,12 @@ using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Hosting;
+using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Quorate.Diagnostics.Logging;
 using Quorate.Http.Listening;
+using Quorate.Protocol.Transport.Issuing;
 using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Http.Tls;
@@ -17,8 +19,8 @@ namespace Quorate.Http.Tls;
 /// Performs the TLS handshake of incoming connections, refuses unauthorised ones, and logs the reason (spec 06 §10.2).
 /// </summary>
 /// <param name="side">
-/// "client" or "peer", for the log. With "peer", repeated warnings are limited, a refused caller gets a note that says so, and
-/// connections of members that hold the cluster secret are never aborted.
+/// "client" or "peer", for the log. With "peer", repeated warnings are limited, a refused caller gets a note that says so, no
+/// connection ends with its certificate, and those of members that hold the cluster secret are never aborted.
 /// </param>
 /// <param name="checksAddress">Whether a certificate must be valid for the address from which its owner connects (§10.3).</param>
 internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress, EtcdLog log)
@@ -46,6 +48,25 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
     /// client certificates are required or cipher suites are configured.
     /// </summary>
     private int ContextSize => tls.DemandsCertificate || _suites.Count > 0 ? 20 << 10 : 0;
+
+    /// <summary>
+    /// Asks a caller in HTTP/1 to reconnect once its connection has been given notice. Only a response can say so. Closing the
+    /// idle connection instead would fail a request that is on its way.
+    /// </summary>
+    public static Task PassOnNoticeAsync(HttpContext http, RequestDelegate next)
+    {
+        if (http.Request.IsHttps && !HttpProtocol.IsHttp2(http.Request.Protocol)
+            && http.Features.Get<IConnectionItemsFeature>()?.Items[typeof(TlsHandshakeState)] is TlsHandshakeState attempt)
+        {
+            attempt.IsHttp1 = true;
+            if (attempt.HasNotice)
+            {
+                http.Response.Headers.Connection = "close";
+            }
+        }
+
+        return next(http);
+    }
 
     public void Guard(ListenOptions endpoint)
     {
@@ -162,14 +183,20 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
             return true;
         }
 
-        attempt.Refusal = tls.GetClientValidationError(sent, chain);
+        attempt.Refusal = tls.GetClientValidationError(sent, chain, out bool isExternal);
         attempt.Accepted = attempt.Refusal is null ? certificate.RawData : null;
+
+        // Only a cluster secret ensures that nobody else has the subject of its holders.
+        bool isShortLived = side == "client" && CallerLifetime.IsShort(certificate)
+            && !(tls.Issued is not null && Identity.IsOfHolder(certificate));
+        attempt.End = isShortLived ? certificate.NotAfter.ToUniversalTime() : null;
         if (attempt.Refusal is null && tls.Callers is not null)
         {
+            var caller = CallerCertificateRegistry.Caller.Of(certificate, attempt.Caller);
             attempt.Registration =
-                (CallerCertificateRegistry.Caller.Of(certificate, attempt.Caller), [.. sent.Select(each => each.RawData)]);
+                (caller with { IsExternal = isExternal, IsShortLived = isShortLived }, [.. sent.Select(each => each.RawData)]);
         }
-        else
+        else if (!isShortLived)
         {
             tls.Callers?.AddRefused(sent, attempt.Caller, tls.Issued!.Issuer.Anchors);
         }
@@ -203,29 +230,44 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
         if (attempt.Refusal is null)
         {
             attempt.IsAdmitted = true;
-            await (attempt.Registration is var (known, chain) ? ServeWhileTrustedAsync(connection, next, known, chain)
-                : next(connection)).ConfigureAwait(false);
+            await (attempt is { Registration: null, End: null } ? next(connection)
+                : ServeWhileValidAsync(connection, next, attempt)).ConfigureAwait(false);
         }
     }
 
     /// <summary>
-    /// Serves a connection until the CA of its certificate is retired. The connection is then asked to close gracefully, so that
-    /// a caller with new credentials reconnects without a failed call. If it is still open ten seconds later, it is aborted.
-    /// Connections between members that hold the cluster secret are not aborted, because the proposals in flight would be lost.
+    /// Serves a connection until the CA of its certificate is no longer trusted, or until shortly before a short-lived
+    /// certificate expires. The connection is then asked to close gracefully, so that a caller with new credentials reconnects
+    /// without a failed call. If it is still open ten seconds later or at the expiry, it is aborted. Connections between members
+    /// that hold the cluster secret are not aborted, because the proposals in flight would be lost.
     /// </summary>
-    private async Task ServeWhileTrustedAsync(ConnectionContext connection, ConnectionDelegate next,
-        CallerCertificateRegistry.Caller caller,
-        byte[][] chain)
+    private async Task ServeWhileValidAsync(ConnectionContext connection, ConnectionDelegate next, TlsHandshakeState attempt)
     {
-        var retired = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        using IDisposable registration = tls.Callers!.Add(caller, chain, retired.SetResult);
+        TimeSpan Left() => TimeSpan.FromTicks(Math.Max(((attempt.End ?? DateTime.MaxValue) - DateTime.UtcNow).Ticks, 0));
+        static TimeSpan AtMostDrainTime(TimeSpan time) => time < s_drainTime ? time : s_drainTime;
+
+        var distrusted = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        using IDisposable? registration =
+            attempt.Registration is var (caller, chain) ? tls.Callers!.Add(caller, chain, distrusted.SetResult) : null;
         IConnectionLifetimeNotificationFeature? lifetime = connection.Features.Get<IConnectionLifetimeNotificationFeature>();
         Task serving = next(connection);
-        if (await Task.WhenAny(serving, retired.Task).ConfigureAwait(false) != serving)
+
+        // A caller that has not renewed yet comes back with the same certificate. The notice takes at most a quarter of the time
+        // that is left, so it gets further chances to move, but only a few.
+        TimeSpan left = Left();
+        Task undisturbed = Task.WhenAny(serving, distrusted.Task)
+            .WaitAsync(attempt.End is null ? Timeout.InfiniteTimeSpan : left - AtMostDrainTime(left / 4));
+        await undisturbed.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!serving.IsCompleted)
         {
-            lifetime?.RequestClose();
-            await serving.WaitAsync(s_drainTime).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (!serving.IsCompleted && !(side == "peer" && caller.HoldsSecret))
+            attempt.HasNotice = true;
+            if (!attempt.IsHttp1)
+            {
+                lifetime?.RequestClose();
+            }
+
+            await serving.WaitAsync(AtMostDrainTime(Left())).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!serving.IsCompleted && !(side == "peer" && attempt.Registration is { Caller.HoldsSecret: true }))
             {
                 connection.Abort();
             }

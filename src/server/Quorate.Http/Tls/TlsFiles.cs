@@ -74,7 +74,7 @@ internal sealed class TlsFiles
         field ??= ClientCertFile.Length > 0 || ClientKeyFile.Length > 0
             ? new CertificateKeyFiles(ClientCertFile, ClientKeyFile) : Own;
 
-    /// <summary>The trusted authorities, for both incoming and outgoing connections.</summary>
+    /// <summary>The trusted authorities, for both directions. The external CAs of a cluster secret are not among them.</summary>
     internal CertificateTrust Trust => field ??= Issued?.Trust ?? CertificateTrust.FromFile(TrustedCaFile);
 
     /// <summary>
@@ -125,9 +125,14 @@ internal sealed class TlsFiles
     /// Returns the reason why a client certificate is refused, in the wording of Go's libraries; null if it is accepted.
     /// </summary>
     /// <inheritdoc cref="CertificateTrust.GetClientError" path="/param"/>
-    internal string? GetClientValidationError(IReadOnlyList<X509Certificate2> sent, X509Chain? chain) =>
-        Trust.GetClientError(sent, chain) ?? GetNameValidationError(sent[0])
-        ?? (CrlFile.Length > 0 ? CertificateRevocationFile.GetValidationError(CrlFile, sent) : null);
+    internal string? GetClientValidationError(IReadOnlyList<X509Certificate2> sent, X509Chain? chain, out bool isExternal)
+    {
+        isExternal = false;
+        string? error = Issued is null ? Trust.GetClientError(sent, chain)
+            : CertificateTrust.Describe(Issued.Issuer.GetCallerError(sent, DateTime.UtcNow, out isExternal));
+        return error ?? GetNameValidationError(sent[0])
+            ?? (CrlFile.Length > 0 ? CertificateRevocationFile.GetValidationError(CrlFile, sent) : null);
+    }
 
     /// <summary>
     /// Whether a peer's certificate has to be valid for the address from which it connects. With a cluster secret, certificates
@@ -143,7 +148,8 @@ internal sealed class TlsFiles
     /// </summary>
     private string? GetNameValidationError(X509Certificate2 certificate)
     {
-        bool isAllowed = (AllowedNames.Count == 0 || AllowedNames.Contains(CommonName.Of(certificate)))
+        bool isAllowed = (AllowedNames.Count == 0
+                || AllowedNames.Contains(SubjectAttribute.Of(certificate, SubjectAttribute.CommonName) ?? ""))
             && (AllowedHostnames.Count == 0 || AllowedHostnames.Any(CertificateNames.Of(certificate).Match));
         return isAllowed ? null : "client certificate authentication failed";
     }

@@ -60,6 +60,15 @@ internal sealed class TlsHandshakeState
     /// </summary>
     public (CallerCertificateRegistry.Caller Caller, byte[][] Chain)? Registration { get; set; }
 
+    /// <summary>When the connection must end because its short-lived certificate expires, in UTC; null for never.</summary>
+    public DateTime? End { get; set; }
+
+    /// <summary>Whether the connection has carried a request in HTTP/1.</summary>
+    public bool IsHttp1 { get; set; }
+
+    /// <summary>Whether the caller is to reconnect, because its certificate expires soon or is no longer trusted.</summary>
+    public bool HasNotice { get; set; }
+
     public bool IsAdmitted { get; set; }
 
     /// <summary>The first exception that Kestrel has logged for the handshake; null if there is none.</summary>

@@ -37,7 +37,8 @@ internal sealed record UpstreamSettings(EtcdClientOptions Options)
     /// </param>
     public EtcdClient CreateClient(int window) => new(Options with
     {
-        WrapHandler = handler => handler.WithWindow(window),
+        WrapHandler = handler =>
+            Options.Tls is null ? handler.WithWindow(window) : new ViaHeaderHandler(handler.WithWindow(window)),
         FindResponseBudget = () => ResponseMemory.Current,
     });
 

@@ -68,7 +68,7 @@ internal sealed class BedCertificates(string folder)
         return File.ReadAllText($"{folder}/server.crt");
     }
 
-    /// <param name="user">"root", "app", or "anonymous", which has no common name, as the JSON gateway demands.</param>
+    /// <param name="user">"root", "app", or "anonymous", which has no common name, as Go's JSON gateway demands.</param>
     public (string Ca, string Certificate, string Key) FilesOf(string user) =>
         ($"{folder}/ca.pem", $"{folder}/{user}.crt", $"{folder}/{user}-key.pem");
 

@@ -29,6 +29,9 @@ const listed = 40
 func main() {
 	name, urls := os.Args[1], os.Args[2]
 	config := clientv3.Config{Endpoints: strings.Split(urls, ","), Username: "app", Password: "secret"}
+	if len(os.Args) > 3 {
+		config.Username, config.Password = "", ""
+	}
 	if strings.HasPrefix(urls, "https:") {
 		files := transport.TLSInfo{TrustedCAFile: "ca.pem", CertFile: "client.crt", KeyFile: "client.key"}
 		config.TLS = must(files.ClientConfig())

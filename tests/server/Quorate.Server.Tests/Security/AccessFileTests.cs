@@ -249,7 +249,7 @@ public sealed class AccessFileTests : IDisposable
         };
         tls.Check();
         var inspector = TlsCertificateInspector.OfServer("server", tls);
-        return () => Describe(_callers.Keys.Where(name => tls.GetClientValidationError([_callers[name]], null) is null),
+        return () => Describe(_callers.Keys.Where(name => tls.GetClientValidationError([_callers[name]], null, out _) is null),
             inspector.Inspect(DateTimeOffset.UtcNow).Problems);
     }
 

@@ -104,8 +104,8 @@ public sealed class ClusterSecretTests : IDisposable
         await using Stream dialed = await tls.CreateClient().ConnectAsync(socket.GetStream(), "go", Token);
         ClusterSecret next = _secret.Rotate(DateTimeOffset.UtcNow, s_year);
 
-        Assert.Empty(tls.Callers!.CloseUntrusted(next.Peers.Anchors));
-        Assert.Equal("go", Assert.Single(tls.Callers.CloseUntrusted(next.Retire().Peers.Anchors)).Owner);
+        Assert.Empty(tls.Callers!.CloseUntrusted(next.Peers));
+        Assert.Equal("go", Assert.Single(tls.Callers.CloseUntrusted(next.Retire().Peers)).Owner);
         Assert.False(socket.Connected);
     }
 
@@ -217,7 +217,7 @@ public sealed class ClusterSecretTests : IDisposable
 
     private static X509Certificate2 Issue(CertificateAuthority issuer, string name, int days = 1)
     {
-        CertificateWithKey issued = issuer.Issue(new Identity(name, name), DateTimeOffset.UtcNow, TimeSpan.FromDays(days));
+        CertificateWithKey issued = issuer.Issue(new Identity(name, name), DateTimeOffset.UtcNow.AddDays(days) - s_year, s_year);
         return X509Certificate2.CreateFromPem(issued.Certificate.ExportCertificatePem(), issued.Key);
     }
 

@@ -1,3 +1,4 @@
+using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Protocol.Transport.Tls;
@@ -11,7 +12,9 @@ namespace Quorate.Protocol.Transport.Issuing;
 /// </summary>
 /// <param name="own">The self-signed certificate, any cross certificate, and the key.</param>
 /// <param name="previous">The CAs that are trusted until they are retired. Their keys are not kept.</param>
-internal sealed class CertificateAuthority(CertificateWithKey own, X509Certificate2Collection previous)
+/// <param name="external">Other people's CAs, which verify callers and nothing else.</param>
+internal sealed class CertificateAuthority(CertificateWithKey own, X509Certificate2Collection previous,
+    X509Certificate2Collection external)
 {
     /// <summary>
     /// Certificates are valid from this long before they are issued, so that hosts whose clocks are behind accept them.
@@ -20,14 +23,22 @@ internal sealed class CertificateAuthority(CertificateWithKey own, X509Certifica
 
     private const int SerialBytes = 16;
 
+    private readonly TrustAnchors _external = new(external);
+    private readonly TrustAnchors _announced = new([own.Certificate, .. previous, .. external]);
+
     public X509Certificate2 Certificate => own.Certificate;
 
     public X509Certificate2Collection Previous => previous;
 
-    /// <summary>The certificates to trust: those of this CA and of the previous ones.</summary>
+    public X509Certificate2Collection External => external;
+
+    /// <summary>The certificates to trust in both directions: those of this CA and of the previous ones.</summary>
     public TrustAnchors Anchors { get; } = new([own.Certificate, .. previous]);
 
-    /// <param name="signer">The previous CA, which cross-signs the new one; null for none.</param>
+    /// <summary>The CAs that a server names in the handshake. Go and Java send no certificate of any other.</summary>
+    public SslCertificateTrust? Announcement => _announced.Announcement;
+
+    /// <param name="signer">The previous CA, which cross-signs the new one and passes on its external CAs; null for none.</param>
     public static CertificateAuthority Create(string name, DateTimeOffset now, TimeSpan lifetime,
         X509Certificate2Collection previous, CertificateAuthority? signer = null)
     {
@@ -43,22 +54,44 @@ internal sealed class CertificateAuthority(CertificateWithKey own, X509Certifica
             chain.Add(signer.Sign(request, now, lifetime));
         }
 
-        return new CertificateAuthority(new CertificateWithKey(chain, key.ExportPkcs8PrivateKeyPem() + "\n"), previous);
+        return new CertificateAuthority(new CertificateWithKey(chain, key.ExportPkcs8PrivateKeyPem() + "\n"), previous,
+            signer?.External ?? []);
     }
 
     public static CertificateAuthority Read(SectionedPemFile file, string name) =>
-        new(file.CertificateWithKey(name), file.Certificates($"previous-{name}", isOptional: true));
+        new(file.CertificateWithKey(name), file.Certificates($"previous-{name}", isOptional: true),
+            file.Certificates($"external-{name}", isOptional: true));
 
     public IEnumerable<(string Name, string Value)> ToSections(string name) =>
-        [($"previous-{name}", CertificateWithKey.ToPem(previous)), (name, CertificateWithKey.ToPem(own.Chain)),
-            ($"{name}-key", own.Key)];
+    [
+        ($"external-{name}", CertificateWithKey.ToPem(external)), ($"previous-{name}", CertificateWithKey.ToPem(previous)),
+        (name, CertificateWithKey.ToPem(own.Chain)), ($"{name}-key", own.Key),
+    ];
 
     /// <summary>
     /// Returns this CA without trust in the previous ones. Servers keep sending the cross certificate, which does not make this
     /// CA accept anybody. Go programs may still need it to verify servers, because they reload their own certificate but not
     /// their CAs, and no member can tell whether such a program exists.
     /// </summary>
-    public CertificateAuthority WithoutPrevious() => new(own, []);
+    public CertificateAuthority WithoutPrevious() => new(own, [], external);
+
+    public CertificateAuthority WithExternal(X509Certificate2Collection cas) => new(own, previous, cas);
+
+    /// <summary>
+    /// Returns why a caller's certificate is refused; null if it is accepted. An external CA cannot vouch for the user root or
+    /// for a holder of the secret. That is decided here, in the handshake, so no later check needs to know the issuer.
+    /// </summary>
+    /// <param name="now">The time in UTC.</param>
+    /// <param name="isExternal">Whether an external CA vouches for the caller, which then needs no CA of the secret.</param>
+    public string? GetCallerError(IReadOnlyList<X509Certificate2> sent, DateTime now, out bool isExternal)
+    {
+        bool isReserved = CertifiedName.Of(sent[0]).Text == "root" || Identity.IsOfHolder(sent[0]);
+        string? ofExternal = external.Count == 0 ? null : _external.GetError(sent, CertificateTrust.ClientUsage, now)
+            ?? (isReserved ? "an external CA cannot certify the user root or a holder of the cluster secret" : null);
+        isExternal = external.Count > 0 && ofExternal is null;
+        string? ofOwn = isExternal ? null : Anchors.GetError(sent, CertificateTrust.ClientUsage, now);
+        return ofOwn == CertificatePathBuilder.UnknownAuthority ? ofExternal ?? ofOwn : ofOwn;
+    }
 
     /// <summary>Creates a key, and a certificate for it.</summary>
     public CertificateWithKey Issue(Identity identity, DateTimeOffset now, TimeSpan lifetime)

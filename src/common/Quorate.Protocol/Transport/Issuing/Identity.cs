@@ -35,8 +35,8 @@ internal sealed record Identity(string Owner, string? User)
     /// Returns the name of a certificate's owner, for logs. It also works for certificates that Quorate did not issue.
     /// </summary>
     public static string OwnerOf(X509Certificate2 certificate) =>
-        SubjectAttribute.OrNull(certificate, SubjectAttribute.CommonName)
-        ?? SubjectAttribute.OrNull(certificate, SubjectAttribute.Unit) ?? certificate.Subject;
+        CertifiedName.Of(certificate).Text is { Length: > 0 } name ? name
+        : SubjectAttribute.OrNull(certificate, SubjectAttribute.Unit) ?? certificate.Subject;
 
     public X500DistinguishedName ToSubject()
     {

@@ -43,7 +43,7 @@ internal sealed class RenewingCertificate(ReloadingFile<ClusterSecret> secret, F
             if (_issued is not { } last || last.Issuer != issuer || now < last.Time || now - last.Time >= lifetime / 3)
             {
                 CertificateWithKey renewed = issuer.Issue(describe() with { HoldsSecret = true }, now, lifetime);
-                _issued = (issuer, now, CertificateContexts.Create(renewed.Chain, renewed.Key, issuer.Anchors.Announcement));
+                _issued = (issuer, now, CertificateContexts.Create(renewed.Chain, renewed.Key, issuer.Announcement));
             }
 
             return _issued.Value.Context;

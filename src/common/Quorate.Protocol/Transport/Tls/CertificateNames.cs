@@ -13,6 +13,9 @@ internal sealed record CertificateNames(IReadOnlyList<IPAddress> Addresses, IRea
 {
     public const string ExtensionId = "2.5.29.17";
 
+    /// <summary>The URIs among the alternative names. They name no host.</summary>
+    public IReadOnlyList<string> Uris { get; private init; } = [];
+
     /// <summary>Reads the names of a certificate. Returns no hosts if it has no alternative names, or malformed ones.</summary>
     public static CertificateNames Of(X509Certificate2 certificate)
     {
@@ -27,7 +30,10 @@ internal sealed record CertificateNames(IReadOnlyList<IPAddress> Addresses, IRea
             List<GeneralName> names = GeneralName.ReadAll(extension.RawData);
             return new CertificateNames(
                 [.. names.Where(name => name.Kind == GeneralName.Address).Select(name => Unmapped(new IPAddress(name.Value)))],
-                [.. names.Where(name => name.Kind == GeneralName.Dns).Select(name => name.Text)]);
+                [.. names.Where(name => name.Kind == GeneralName.Dns).Select(name => name.Text)])
+            {
+                Uris = [.. names.Where(name => name.Kind == GeneralName.Uri).Select(name => name.Text)],
+            };
         }
         catch (Exception error) when (error is AsnContentException or CryptographicException)
         {

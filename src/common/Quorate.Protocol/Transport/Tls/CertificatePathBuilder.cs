@@ -1,4 +1,5 @@
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 
 namespace Quorate.Protocol.Transport.Tls;
 
@@ -111,6 +112,14 @@ internal sealed class CertificatePathBuilder(Func<string, IEnumerable<ParsedCert
         return error is null;
     }
 
+    /// <summary>
+    /// A client logs in by a URI in its common name as well as by one in its alternative names. Unless both are constrained, a CA
+    /// for one domain can name the users of any other.
+    /// </summary>
+    private GeneralName[] UriInCommonName() => usage == CertificateTrust.ClientUsage
+        && SubjectAttribute.OrNull(_path[0].Certificate, SubjectAttribute.CommonName) is { } name
+        && name.Contains("://", StringComparison.Ordinal) ? [new GeneralName(GeneralName.Uri, Encoding.UTF8.GetBytes(name))] : [];
+
     private string? GetNameError()
     {
         for (int index = 1; index < _path.Count; index++)
@@ -120,7 +129,8 @@ internal sealed class CertificatePathBuilder(Func<string, IEnumerable<ParsedCert
                 continue;
             }
 
-            foreach (GeneralName name in _path.Take(index).SelectMany(each => each.Names))
+            foreach (GeneralName name in _path.Take(index).SelectMany(each => each.Names)
+                .Concat(constraints.RestrictsUris ? UriInCommonName() : []))
             {
                 _nameComparisons += constraints.Count;
                 if ((_nameComparisons > MaxNameComparisons ? "too many constraints" : constraints.GetError(name)) is { } error)

@@ -111,7 +111,7 @@ internal sealed class CertificateTrust
     public string? GetServerError(X509Certificate2 certificate, X509Chain chain, string host) => Describe(
         GetChainError(Sent(certificate, chain), chain, ServerUsage) ?? CertificateNames.Of(certificate).GetMismatchError(host));
 
-    private static string? Describe(string? reason) => reason is null ? null : ErrorPrefix + reason;
+    public static string? Describe(string? reason) => reason is null ? null : ErrorPrefix + reason;
 
     private string? GetChainError(IReadOnlyList<X509Certificate2> sent, X509Chain? chain, string usage) =>
         _anchors is null ? SystemTrust.GetError(chain) : _anchors().GetError(sent, usage, DateTime.UtcNow);

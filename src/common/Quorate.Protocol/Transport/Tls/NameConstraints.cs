@@ -6,7 +6,7 @@ namespace Quorate.Protocol.Transport.Tls;
 
 /// <summary>
 /// The names for which a CA may issue certificates (RFC 5280 §4.2.1.10). As in Go, they restrict only subject alternative names,
-/// and never the subject or its common name.
+/// and not the subject.
 /// </summary>
 internal sealed class NameConstraints
 {
@@ -29,6 +29,8 @@ internal sealed class NameConstraints
 
     /// <summary>Whether some constraints are of a kind that is not evaluated.</summary>
     public bool HasOtherKinds => _permitted.Concat(_excluded).Any(constraint => constraint.Kind == GeneralName.Other);
+
+    public bool RestrictsUris => _permitted.Concat(_excluded).Any(constraint => constraint.Kind == GeneralName.Uri);
 
     /// <summary>Returns why a name is not allowed; null if it is.</summary>
     public string? GetError(GeneralName name)

@@ -5,9 +5,9 @@ using Quorate.Diagnostics.Logging;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Http.Rpc;
-using Quorate.Http.Tls;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
+using Quorate.Protocol.Transport.Tls;
 using Quorate.Replication;
 using Quorate.Replication.Running;
 using Quorate.Server.Api.Tenants;
@@ -60,9 +60,11 @@ internal sealed class ServiceContext(Member member, ApiOptions options)
     {
         RequiresLogin = () => member.Auth.IsEnabled,
         UserOfToken = token => member.Auth.UserOfToken(CallMetadata.WithoutScheme(token)),
-        UserOfCertificate = certificate => options.ClientCertAuth ? CommonName.Of(certificate) : null,
-        NameOfCertificate = CommonName.OrEmpty,
+        UserOfCertificate = certificate => options.ClientCertAuth ? CertifiedName.Of(certificate).Text : null,
+        NameOfCertificate = certificate => CertifiedName.Of(certificate).Text,
     };
+
+    internal CertificateLogin Certificates { get; } = new(member.Auth, options);
 
     /// <summary>
     /// Enforces the limits that an administrator has set for users and key prefixes, such as on bytes, keys or watchers.
@@ -165,30 +167,20 @@ internal sealed class ServiceContext(Member member, ApiOptions options)
             return user;
         }
 
-        string? name = CertifiedNameOf(call);
-        if (name is null || (options.RequiresKnownUser && name.Length == 0))
+        if (Certificates.ClaimOf(call) is not { } claim)
         {
             return null;
         }
 
-        if (!AcceptsCertified(name))
+        // The user may just have been added through another member, so catch up before refusing the certificate. Without
+        // RequiresKnownUser, nameless callers may make some calls, which must not begin to need a quorum.
+        if (options.RequiresKnownUser && Certificates.LacksUser(claim))
         {
-            // The user may just have been added through another member, so catch up before refusing the certificate.
             await ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
-            if (!AcceptsCertified(name))
-            {
-                throw EtcdErrors.PermissionDenied;
-            }
         }
 
-        return member.Auth.ResolveCertified(name);
+        return Certificates.Resolve(call, claim);
     }
-
-    /// <summary>
-    /// Whether a client certificate with this common name counts as a login. With <c>RequiresKnownUser</c> the name must be that
-    /// of an existing user; otherwise any name does.
-    /// </summary>
-    internal bool AcceptsCertified(string name) => !options.RequiresKnownUser || member.Auth.View.Users.ContainsKey(name);
 
     /// <summary>Returns the account to which a call's processor time and memory are charged.</summary>
     internal Account AccountOf(ServerCallContext call) =>
@@ -198,15 +190,6 @@ internal sealed class ServiceContext(Member member, ApiOptions options)
     /// Returns the user and the address to which a call is attributed in the load statistics and the audit log.
     /// </summary>
     internal static Caller OriginOf(ServerCallContext call) => (call as ClientCall)?.Caller ?? Caller.None;
-
-    /// <summary>
-    /// Returns the common name in the caller's certificate. Returns null if there is no certificate, if certificates do not
-    /// identify users, or if the call came through the JSON gateway, which ignores them.
-    /// </summary>
-    public string? CertifiedNameOf(ServerCallContext call) =>
-        options.ClientCertAuth && call is not GatewayCallContext && CallMetadata.CertificateOf(call) is { } certificate
-            ? CommonName.Of(certificate)
-            : null;
 
     public async ValueTask CheckAdminAsync(ServerCallContext call)
     {

@@ -2,7 +2,6 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Auth;
 using Quorate.Auth.Errors;
 using Quorate.Http.Rpc;
-using Quorate.Http.Tls;
 using Quorate.Replication.Running;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Services;
@@ -12,8 +11,8 @@ using Quorate.WebConsole;
 namespace Quorate.Server.Api.Endpoints;
 
 /// <summary>
-/// Serves the web console, and three JSON routes under /quorate/: the member's recent load, the times at which it reached its
-/// revisions, and its assessment of the cluster's health (the verdict).
+/// Serves the web console, and two JSON routes under /quorate/: the member's recent load, and the times at which it reached its
+/// revisions.
 /// </summary>
 internal sealed class ConsoleEndpoints
 {
@@ -78,9 +77,8 @@ internal sealed class ConsoleEndpoints
     /// Whether the request's client certificate identifies a user. The routes for load and revisions then need no token. "etcdutl
     /// undo --time" and "etcdctl console" may authenticate in this way.
     /// </summary>
-    private bool IsCertified(HttpContext context) => _services.Options.ClientCertAuth
-        && context.Connection.ClientCertificate is { } certificate && CommonName.Of(certificate) is [_, ..] user
-        && _services.AcceptsCertified(user);
+    private bool IsCertified(HttpContext context) =>
+        _services.Certificates.ClaimOf(context) is { } name && !_services.Certificates.LacksUser(name);
 
     /// <summary>
     /// Returns the user whose token is in the Authorization header; null if there is no valid token, or authentication is off.

@@ -2,14 +2,13 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Quorate.Diagnostics.Logging;
 using Quorate.Http.Rpc;
-using Quorate.Http.Tls;
 using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Api.Endpoints;
 
 /// <summary>
-/// Checks a client's HTTP request, other than gRPC, before it is handled: its Host header, its client certificate, and its origin
-/// (CORS). The first check that fails decides the response (spec 03 §8.6).
+/// Checks a client's HTTP request, other than gRPC, before it is handled: its Host header, and its origin (CORS). The first
+/// check that fails decides the response (spec 03 §8.6).
 /// </summary>
 internal static class HttpAccessCheck
 {
@@ -36,22 +35,10 @@ internal static class HttpAccessCheck
             return false;
         }
 
-        // The JSON gateway ignores the user name in a client certificate. As in etcd, a request with such a name is refused, so
-        // that the client does not believe it is logged in. Requests from a page that this or another member has served are
-        // exempt: that page is the console, which asks for a login anyway.
         string origin = BrowserOrigin.Of(context.Request);
         bool isOfMember = origin.Length > 0
             && BrowserOrigin.IsListed(origin, services.Member.Cluster.Sorted.SelectMany(member => member.ClientUrls));
         bool isConsole = isOfMember || (origin.Length > 0 && IsOwnPage(origin, context.Request, services));
-        if (isTls && services.Options.ClientCertAuth && services.Options.EnableGateway && services.Member.Auth.IsEnabled
-            && !isConsole && path.StartsWith("/v3/", StringComparison.Ordinal)
-            && context.Connection.ClientCertificate is { } certificate && CommonName.Of(certificate).Length > 0)
-        {
-            await HttpEndpoints.TextAsync(context, StatusCodes.Status400BadRequest,
-                "CommonName of client sending a request against gateway will be ignored and not used as expected\n");
-            return false;
-        }
-
         IReadOnlyList<string> origins = services.Options.CorsOrigins;
 
         // A browser presents its client certificate for pages of every origin, so allowing all origins (--cors=*) must not cover

@@ -161,7 +161,8 @@ internal sealed class JsonGateway
                 writer.WriteString("error", status.Detail);
                 writer.WriteNumber("code", (int)status.StatusCode);
                 writer.WriteString("message", status.Detail);
-                if (_oldClients.ExplainRefusal(http, status) is { } remedy)
+                if ((_oldClients.ExplainRefusal(http, status) ?? _context.Certificates.ExplainRefusal(http, status))
+                    is { } remedy)
                 {
                     writer.WriteString("remedy", remedy);
                 }

@@ -35,7 +35,7 @@ internal sealed class ElectionObserver(ServiceContext services, WatchPermissions
             (KeyValue? leader, long revision) = await queue.ReadHolderAsync(LockQueue.Current).ConfigureAwait(false);
             using WatchStream stream =
                 queue.Watch(revision, _caller?.Username, [new() { Key = queue.Prefix, RangeEnd = queue.End }]);
-            permissions.Add(stream, services.CertifiedNameOf(call), checksRanges: false);
+            permissions.Add(stream, services.Certificates.UserOf(call), checksRanges: false);
             try
             {
                 permissions.SetCaller(stream, _caller?.Username, view);

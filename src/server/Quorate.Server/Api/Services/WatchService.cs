@@ -40,7 +40,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         using WatchStream stream = services.Member.Watches.Open(services.AccountOf(context));
         (context as ClientCall)?.Progressed += stream.Queue.Touch;
         stream.Footprint = (context as ClientCall)?.Caller.Footprint;
-        _permissions.Add(stream, services.CertifiedNameOf(context));
+        _permissions.Add(stream, services.Certificates.UserOf(context));
         services.Calls.Load.Track(stream, () => ServiceContext.OriginOf(context));
 
         // The trace spans of this stream's watches, by watch ID. Each lasts until its watch is cancelled or the stream ends.

@@ -32,11 +32,12 @@ internal sealed class ClusterSecretMonitor(Member member, ClusterSecretFlags fla
         {
             _last = secret;
             log.Info("loaded the cluster secret", ("path", flags.File.Value), ("generation", secret.Generation),
-                ("fingerprint", secret.Fingerprint), ("trusts-previous-cas", secret.TrustsPrevious));
+                ("fingerprint", secret.Fingerprint), ("trusts-previous-cas", secret.TrustsPrevious),
+                ("external-client-cas", secret.Clients.External.Select(ca => ca.Subject)));
         }
 
-        foreach (CallerCertificateRegistry.Caller caller in peers.CloseUntrusted(secret.Peers.Anchors)
-            .Concat(clients.CloseUntrusted(secret.Clients.Anchors)).Where(each => each.IsListed))
+        foreach (CallerCertificateRegistry.Caller caller in peers.CloseUntrusted(secret.Peers)
+            .Concat(clients.CloseUntrusted(secret.Clients)).Where(each => !each.HoldsSecret && !each.IsDialed))
         {
             log.Warn("closing a connection whose CA has been retired", ("owner", $"{caller}"), ("issuer", caller.Issuer));
         }
@@ -49,6 +50,7 @@ internal sealed class ClusterSecretMonitor(Member member, ClusterSecretFlags fla
             Generation = secret.Generation,
             Fingerprint = secret.Fingerprint,
             TrustsPrevious = secret.TrustsPrevious,
+            ExternalChanged = secret.ExternalChanged,
             PreviousCallers = { previous.Select(each => $"{each}").Distinct().Take(MaxCallers) },
         };
         return

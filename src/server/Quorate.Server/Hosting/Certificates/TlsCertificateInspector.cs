@@ -75,7 +75,7 @@ internal sealed class TlsCertificateInspector(string name, ICertificateSource? o
             problems.Add($"may refuse its peers, because {caFile} no longer verifies its own {certFile}. Add the missing CA");
         }
 
-        return (used, [.. problems]);
+        return ([.. used, .. DescribeExternalCas()], [.. problems]);
     }
 
     /// <summary>Only a path shows which of the CAs that are sent along matter. Without one, the leaf alone is judged.</summary>
@@ -133,6 +133,12 @@ internal sealed class TlsCertificateInspector(string name, ICertificateSource? o
             .Select(each => new UsedCertificate($"{name}_ca", each.Ca.Subject, each.File,
                 CertificateExpiry.Of(each.Ca, isCa: true), each.IsEssential && !hasValidPath, Remedy));
     }
+
+    private IEnumerable<UsedCertificate> DescribeExternalCas() =>
+        ((own as RenewingCertificate)?.Issuer.External ?? []).OrderByDescending(ca => ca.NotAfter)
+        .DistinctBy(ca => ca.GetPublicKeyString())
+        .Select(ca => new UsedCertificate("external_ca", ca.Subject, caFile, CertificateExpiry.Of(ca, isCa: true), false,
+            "add its successor with `etcdctl cluster secret trust`, and withdraw it with `etcdctl cluster secret distrust`"));
 
     /// <summary>
     /// Returns the trusted CAs that are actually in use. A bundle may have a hundred CAs, of which some have always expired, and

@@ -29,7 +29,7 @@ internal sealed class SecurityFlags(FlagReader flags)
 
     public Flag<bool> ClientCertAuth { get; } = flags.Boolean("client-cert-auth", "false",
         "Require a valid TLS certificate from each client of an https URL. With authentication enabled, the certificate's "
-        + "common name is the user of gRPC calls that have no token.",
+        + "common name, or else its URI, is the user of calls that have no token.",
         key: ClientSection + "client-cert-auth");
 
     public Flag<string> ClientCrlFile { get; } = flags.Text("client-crl-file", "",

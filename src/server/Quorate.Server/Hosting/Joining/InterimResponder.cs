@@ -2,6 +2,7 @@ using System.Globalization;
 using Microsoft.AspNetCore.Http;
 using Quorate.Http.Tls;
 using Quorate.Protocol;
+using Quorate.Protocol.Transport.Tls;
 using Quorate.Replication.Joining;
 using Quorate.Server.Api.Endpoints;
 
@@ -106,7 +107,7 @@ internal sealed record InterimResponder(string Name, TlsFiles Tls)
         }
 
         if (Tls.Issued is not null && request.HttpContext.Connection.ClientCertificate is { } certificate
-            && CommonName.Of(certificate) != "root")
+            && CertifiedName.Of(certificate).Text != "root")
         {
             return (StatusCodes.Status400BadRequest, "only root may initialize this cluster: use --cluster-secret");
         }

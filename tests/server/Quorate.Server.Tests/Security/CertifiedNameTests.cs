@@ -1,11 +1,11 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
-using Quorate.Http.Tls;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Server.Tests.Security;
 
 [NotUnderWine]
-public sealed class CommonNameTests
+public sealed class CertifiedNameTests
 {
     [Theory]
     [InlineData("CN=ann", "ann")]
@@ -14,13 +14,13 @@ public sealed class CommonNameTests
     [InlineData("E=root@example.com, OU=root", "")]
     [InlineData("", "")]
     [InlineData("CN=Jürgen, O=x", "Jürgen")]
-    public void The_etcd_user_name_is_taken_only_from_the_common_name_in_the_subject_of_a_client_certificate(
+    public void Of_the_subject_of_a_client_certificate_only_the_common_name_is_a_user_name(
         string subject, string name)
     {
         using ECDsa key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest(subject, key, HashAlgorithmName.SHA256);
         using X509Certificate2 certificate = request.CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
-        Assert.Equal(name, CommonName.Of(certificate));
+        Assert.Equal(name, CertifiedName.Of(certificate).Text);
     }
 
     [Fact]
@@ -30,6 +30,6 @@ public sealed class CommonNameTests
         var subject = new X500DistinguishedName([.. Convert.FromHexString("300e310c300a06035504031303"), .. "*.a"u8]);
         using X509Certificate2 certificate = new CertificateRequest(subject, key, HashAlgorithmName.SHA256)
             .CreateSelfSigned(DateTimeOffset.UtcNow, DateTimeOffset.UtcNow.AddDays(1));
-        Assert.Equal("*.a", CommonName.Of(certificate));
+        Assert.Equal("*.a", CertifiedName.Of(certificate).Text);
     }
 }
