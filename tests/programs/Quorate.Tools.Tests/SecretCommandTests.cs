@@ -60,19 +60,36 @@ public sealed class SecretCommandTests : IDisposable
         Assert.Equal("CN=two", await ListAsync());
         Assert.Contains("is neither", (await RunAsync("cluster secret distrust ~/s ~/one-ca.crt")).Error);
         await SucceedsAsync($"cluster secret distrust ~/s {second}");
+        await SucceedsAsync($"cluster secret distrust ~/s {second}");
         Assert.Equal("", await ListAsync());
     }
 
     [Fact]
-    public async Task A_SPIFFE_ID_is_not_split_into_a_name_and_a_password()
+    public async Task Withdrawing_a_CA_whose_issuer_stays_trusted_causes_a_warning()
+    {
+        using TestAuthority top = new(_directory, "top"), middle = new(_directory, "middle", top);
+        await SucceedsAsync("cluster secret new ~/s");
+        await SucceedsAsync("cluster secret trust ~/s ~/top.crt");
+        await SucceedsAsync("cluster secret trust ~/s ~/middle.crt");
+
+        Assert.Contains("withdraw or retire \"CN=top\"", (await RunAsync("cluster secret distrust ~/s ~/middle.crt")).Error);
+    }
+
+    [Theory]
+    [InlineData("spiffe://cluster.local/ns/payments-production/sa/payments-api-service-account")]
+    [InlineData("https://corp/ci/deploy")]
+    [InlineData("urn:corp:api")]
+    public async Task A_URI_is_one_user_name_for_user_add_and_cluster_issue(string name)
     {
         await using EtcdServer server = await StartAsync();
         string root = $"--cluster-secret={_directory}/s --endpoints={server.ClientUrls[0]} {Patient}";
 
         (_, string output, _) = await InProcessEtcdctl.RunAsync(
-            [.. $"{root} user add spiffe://corp/a --interactive=false".Split(' ')], "secret\n");
+            [.. $"{root} user add {name} --interactive=false".Split(' ')], "secret\n");
 
-        Assert.Equal("User spiffe://corp/a created", output.Trim());
+        Assert.Equal($"User {name} created", output.Trim());
+        await SucceedsAsync($"{root} cluster issue {name} --out=~/p");
+        await SucceedsAsync($"--profile=~/p {Patient} member list");
     }
 
     [Theory]

@@ -124,9 +124,9 @@ internal static class AuthCommands
         {
             password = context.Flags.Get(s_newUserPassword);
         }
-        else if (name.Contains(':', StringComparison.Ordinal) && !name.StartsWith("spiffe://", StringComparison.Ordinal))
+        else if (name.Contains(':', StringComparison.Ordinal) && name.Split(':')[0] is not ("spiffe" or "https" or "urn"))
         {
-            // This is NAME:PASSWORD. Split in that way, a SPIFFE ID would create the user "spiffe" with a known password.
+            // This is NAME:PASSWORD. Split in that way, a URI would create a user such as "spiffe" with a known password.
             string[] parts = name.Split(':', 2);
             (name, password) = (parts[0], parts[1]);
             if (name.Length == 0)

@@ -145,9 +145,22 @@ internal static class ClusterSecretCommands
         IEnumerable<string> withdrawn = File.Exists(which)
             ? PemFile.Certificates(which, PemFile.Read(which)).Select(ClusterSecret.FingerprintOf) : [which];
         X509Certificate2[] kept = [.. secret.Clients.External.ExceptBy(withdrawn, ClusterSecret.FingerprintOf)];
-        return kept.Length < secret.Clients.External.Count ? ReplaceExternal(context, path, secret, kept)
-            : throw new CommandException(ExitCodes.Error, $"{GoText.Quote(which)} is neither the file nor the fingerprint of an "
+
+        // Without any external CA, the command is a repetition, which a file that has lost the time of the last change needs.
+        if (kept.Length > 0 && kept.Length == secret.Clients.External.Count)
+        {
+            throw new CommandException(ExitCodes.Error, $"{GoText.Quote(which)} is neither the file nor the fingerprint of an "
                 + $"external CA of {path}. `etcdctl cluster secret show` lists them");
+        }
+
+        IEnumerable<string> warnings =
+            from ca in secret.Clients.External.Except(kept)
+            from other in kept.Concat(secret.Clients.Previous)
+            where other.Subject == ca.Issuer || other.GetPublicKeyString() == ca.GetPublicKeyString()
+            select $"Warning: callers of {GoText.Quote(ca.Subject)} may still be admitted, until you also withdraw or retire "
+                + $"{GoText.Quote(other.Subject)} ({ClusterSecret.FingerprintOf(other)}).";
+        warnings.ToList().ForEach(Console.Error.WriteLine);
+        return ReplaceExternal(context, path, secret, kept);
     }
 
     private static int ReplaceExternal(CtlContext context, string path, ClusterSecret secret, IEnumerable<X509Certificate2> cas)

@@ -1,3 +1,4 @@
+using System.Text;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol.Transport;
@@ -32,9 +33,6 @@ internal sealed class IssueCredentialsCommand(CtlContext context, ClusterSecret 
         "etcdctl --cluster-secret=cluster.secret --endpoints=10.0.0.1,10.0.0.2,10.0.0.3 cluster issue alice", flags => flags
             .Add(s_for, s_pem, s_hosts, s_out, s_force, s_lifetime, CommonFlags.SimpleOrJson), RunAsync);
 
-    /// <summary>The name may become the common name of a certificate, which RFC 5280 limits to 64 characters.</summary>
-    private const int MaxNameLength = 64;
-
     private readonly FlagSet _flags = context.Flags;
     private readonly DateTimeOffset _now = DateTimeOffset.UtcNow;
     private readonly List<CertificateWithKey> _issued = [];
@@ -51,15 +49,21 @@ internal sealed class IssueCredentialsCommand(CtlContext context, ClusterSecret 
 
     private static async Task<int> RunAsync(CtlContext context)
     {
-        if (context.Arguments is not [{ Length: > 0 and <= MaxNameLength } name] || name.Any(char.IsControl))
+        if (context.Arguments is not [{ Length: > 0 } name] || name.Any(char.IsControl)
+            || (name.Length > Identity.MaxCommonNameLength && !IsUri(name)))
         {
-            throw CommandException.BadArguments($"cluster issue takes one name of at most {MaxNameLength} characters");
+            throw CommandException.BadArguments(
+                $"cluster issue takes one name of at most {Identity.MaxCommonNameLength} characters, or a URI");
         }
 
         await new IssueCredentialsCommand(context, context.Secret ?? throw CommandException.BadArguments(
             "cluster issue needs --cluster-secret, whose CA signs the certificate"), name).IssueAsync().ConfigureAwait(false);
         return ExitCodes.Success;
     }
+
+    /// <summary>Whether a text is a URI that a certificate would contain unchanged.</summary>
+    private static bool IsUri(string text) =>
+        Ascii.IsValid(text) && Uri.TryCreate(text, UriKind.Absolute, out Uri? uri) && uri.AbsoluteUri == text;
 
     private async Task IssueAsync()
     {

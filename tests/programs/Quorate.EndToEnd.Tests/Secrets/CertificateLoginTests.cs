@@ -1,8 +1,10 @@
 using System.Net.WebSockets;
 using System.Text;
 using System.Text.RegularExpressions;
+using Google.Protobuf;
 using Quorate.Client;
 using Quorate.EndToEnd.Tests.Processes;
+using Quorate.Protocol;
 
 namespace Quorate.EndToEnd.Tests.Secrets;
 
@@ -102,6 +104,15 @@ public sealed class CertificateLoginTests : IAsyncDisposable
         EtcdClientOptions through = Patient.Options with { Endpoints = [$"http://{listener}"] };
         Assert.Equal("nameless", await OverGrpcAsync(through));
         Assert.Equal("bob", await OverGrpcAsync(through with { User = "bob", Password = "secret" }));
+
+        foreach (string header in (string[])["forwarded", "x-forwarded-for"])
+        {
+            await using var relay = new EtcdClient(_cluster.OptionsOf(pod, url));
+            EtcdException refusal = await Assert.ThrowsAsync<EtcdException>(() => relay.CallAsync((calls, options) =>
+                new KV.KVClient(calls).RangeAsync(new RangeRequest { Key = ByteString.CopyFromUtf8("pod") },
+                    options.WithHeaders([new(header, "a")])), isRead: true));
+            Assert.Equal(EtcdErrorKind.UserNameEmpty, refusal.Kind);
+        }
 
         await using var console = RunningProgram.Start(Programs.Etcdctl, [.. flags, .. SecretCluster.Timeouts, "console"]);
         await console.PrintedAsync("/console/");

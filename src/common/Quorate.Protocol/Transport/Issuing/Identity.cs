@@ -6,7 +6,7 @@ namespace Quorate.Protocol.Transport.Issuing;
 
 /// <summary>What a certificate says about its owner.</summary>
 /// <param name="Owner">A name for logs and reports.</param>
-/// <param name="User">The common name, by which members authenticate a client; null for none.</param>
+/// <param name="User">The name by which members authenticate a client; null for none.</param>
 internal sealed record Identity(string Owner, string? User)
 {
     /// <summary>
@@ -15,6 +15,9 @@ internal sealed record Identity(string Owner, string? User)
     /// more, because every member can issue any certificate.
     /// </summary>
     public const string AnyMember = "member.quorate.invalid";
+
+    /// <summary>The longest common name that RFC 5280 allows. A longer user name must be a URI.</summary>
+    public const int MaxCommonNameLength = 64;
 
     private const string HolderOrganization = "Quorate secret holder";
 
@@ -41,7 +44,7 @@ internal sealed record Identity(string Owner, string? User)
     public X500DistinguishedName ToSubject()
     {
         var subject = new X500DistinguishedNameBuilder();
-        if (User is not null)
+        if (User is { Length: <= MaxCommonNameLength })
         {
             subject.AddCommonName(User);
         }
@@ -58,6 +61,13 @@ internal sealed record Identity(string Owner, string? User)
         if (Hosts.Count == 0)
         {
             yield return new X509EnhancedKeyUsageExtension([new(CertificateTrust.ClientUsage)], critical: false);
+            if (User is { Length: > MaxCommonNameLength })
+            {
+                var uri = new SubjectAlternativeNameBuilder();
+                uri.AddUri(new Uri(User));
+                yield return uri.Build();
+            }
+
             yield break;
         }
 

@@ -26,9 +26,9 @@ internal sealed class CertificateLogin(AuthStore auth, ApiOptions options)
             return null;
         }
 
-        // The gRPC proxy refuses to start with a common name, but it may have a URI, which must not log in all of its clients.
+        // A proxy's URI must not log in all of its clients. A common name counts whatever the headers say, as in etcd.
         CertifiedName name = CertifiedName.Of(certificate);
-        return name.IsUri && CallMetadata.ValueOf(call, "via") is not null ? CertifiedName.None : name;
+        return name.IsUri && IsRelayed(call) ? CertifiedName.None : name;
     }
 
     /// <summary>
@@ -89,6 +89,10 @@ internal sealed class CertificateLogin(AuthStore auth, ApiOptions options)
         string? nameless = isJson ? null : "";
         return isNameless ? nameless : claim.Text;
     }
+
+    /// <summary>X-Forwarded-Proto is no sign of a relay here, because a pod's own sidecar adds it.</summary>
+    private static bool IsRelayed(ServerCallContext call) => (CallMetadata.ValueOf(call, "via")
+        ?? CallMetadata.ValueOf(call, "forwarded") ?? CallMetadata.ValueOf(call, "x-forwarded-for")) is not null;
 
     private static string? FindRelayHeader(HttpContext http) => http.Request.Headers.Keys.FirstOrDefault(header =>
         s_relayHeaders.Contains(header, StringComparer.OrdinalIgnoreCase)
