@@ -27,7 +27,7 @@ internal static class InvisibleCharEscaper
         bool mayJoin = false;
         for (int index = 0, length; index < text.Length; index += length)
         {
-            // Skip a whole run of printable ASCII at once. It needs no escapes, and a long JSON output has many megabytes of it.
+            // Skip a whole run of printable ASCII at once. It needs no escapes.
             if (text[index] is >= ' ' and <= '~')
             {
                 length = text.AsSpan(index).IndexOfAnyExceptInRange(' ', '~') is >= 0 and int run ? run : text.Length - index;

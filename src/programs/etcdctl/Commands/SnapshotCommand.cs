@@ -147,7 +147,8 @@ internal static class SnapshotCommand
     /// <summary>Logs progress to standard error, in the format of the server's log (spec 07 §3.2).</summary>
     private static void Log(string message, params (string Name, string Value)[] fields)
     {
-        var json = new Output.JsonWriter();
+        using var line = new MemoryStream();
+        var json = new Output.JsonWriter(line);
         json.Object(() =>
         {
             json.Name("level").Text("info");
@@ -159,6 +160,6 @@ internal static class SnapshotCommand
                 json.Name(name).Text(value);
             }
         });
-        Console.Error.WriteLine(json);
+        Console.Error.WriteLine(System.Text.Encoding.UTF8.GetString(line.ToArray()));
     }
 }

@@ -1,9 +1,11 @@
+using System.Buffers.Text;
 using System.Text;
 using Google.Protobuf;
 using Google.Protobuf.Collections;
 using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
 using Quorate.Protocol.KeyValues;
+using Quorate.Protocol.Text;
 
 namespace Quorate.Etcdctl.Output;
 
@@ -11,20 +13,21 @@ namespace Quorate.Etcdctl.Output;
 /// Writes JSON in the format of Go's tools, with the same names and order of fields. As in those tools, the methods that take
 /// both a name and a value leave the field out if the value is zero, false, empty or null (spec 07 §5.2).
 /// </summary>
-internal sealed class JsonWriter
+/// <param name="output">A buffered stream. The writer keeps nothing, so a result of any size can be printed.</param>
+internal sealed class JsonWriter(Stream output)
 {
-    private readonly StringBuilder _text = new();
-    private bool _needsComma;
+    private const int PieceBytes = 3 << 10;
 
-    public override string ToString() => _text.ToString();
+    private readonly byte[] _piece = new byte[PieceBytes / 3 * 4];
+    private bool _needsComma;
 
     public JsonWriter Object(Action content)
     {
         Separate();
-        _text.Append('{');
+        output.WriteByte((byte)'{');
         _needsComma = false;
         content();
-        _text.Append('}');
+        output.WriteByte((byte)'}');
         _needsComma = true;
         return this;
     }
@@ -32,14 +35,14 @@ internal sealed class JsonWriter
     public JsonWriter Array<T>(IEnumerable<T> items, Action<T> write)
     {
         Separate();
-        _text.Append('[');
+        output.WriteByte((byte)'[');
         _needsComma = false;
         foreach (T item in items)
         {
             write(item);
         }
 
-        _text.Append(']');
+        output.WriteByte((byte)']');
         _needsComma = true;
         return this;
     }
@@ -47,7 +50,9 @@ internal sealed class JsonWriter
     public JsonWriter Name(string name)
     {
         Separate();
-        _text.Append('"').Append(name).Append("\":");
+        output.WriteByte((byte)'"');
+        Write(name);
+        output.Write("\":"u8);
         _needsComma = false;
         return this;
     }
@@ -55,7 +60,7 @@ internal sealed class JsonWriter
     public void Raw(string value)
     {
         Separate();
-        _text.Append(value);
+        Write(value);
         _needsComma = true;
     }
 
@@ -83,7 +88,15 @@ internal sealed class JsonWriter
     {
         if (!value.IsEmpty)
         {
-            Name(name).Raw($"\"{value.ToBase64()}\"");
+            Name(name).Raw("\"");
+            for (int start = 0; start < value.Length; start += PieceBytes)
+            {
+                ReadOnlySpan<byte> piece = value.Span.Slice(start, Math.Min(PieceBytes, value.Length - start));
+                Base64.EncodeToUtf8(piece, _piece, out _, out int count);
+                output.Write(_piece, 0, count);
+            }
+
+            output.WriteByte((byte)'"');
         }
     }
 
@@ -241,11 +254,18 @@ internal sealed class JsonWriter
         Bytes("range_end", permission.RangeEnd);
     });
 
+    private void Write(string text)
+    {
+        text = InvisibleCharEscaper.Lines(text);
+        output.Write(Encoding.UTF8.TryGetBytes(text, _piece, out int count) ? _piece.AsSpan(0, count)
+            : Encoding.UTF8.GetBytes(text));
+    }
+
     private void Separate()
     {
         if (_needsComma)
         {
-            _text.Append(',');
+            output.WriteByte((byte)',');
             _needsComma = false;
         }
     }

@@ -66,9 +66,8 @@ internal sealed class Printer
                 simple();
                 break;
             case "json":
-                var writer = new JsonWriter();
-                json(writer);
-                Line(writer.ToString());
+                json(new JsonWriter(_output));
+                Line("");
                 break;
             case "fields" when fields is not null:
                 fields();
@@ -77,7 +76,7 @@ internal sealed class Printer
                 Write(table().ToString());
                 break;
             case "protobuf" when message is not null:
-                _output.Write(message.ToByteArray());
+                message.WriteTo(_output);
                 break;
             default:
                 throw new CommandException(ExitCodes.BadFeature, $"{_format} not supported as output format");
@@ -113,7 +112,7 @@ internal sealed class Printer
     {
         if (IsHex)
         {
-            Write(string.Concat(bytes.Select(each => $"\\x{each:x2}")));
+            WriteHex(bytes.Span);
         }
         else
         {
@@ -121,6 +120,24 @@ internal sealed class Printer
         }
 
         _output.WriteByte((byte)'\n');
+    }
+
+    private void WriteHex(ReadOnlySpan<byte> bytes)
+    {
+        ReadOnlySpan<byte> digits = "0123456789abcdef"u8;
+        Span<byte> text = stackalloc byte[1024];
+        while (!bytes.IsEmpty)
+        {
+            int count = Math.Min(bytes.Length, text.Length / 4);
+            for (int index = 0, at = 0; index < count; index++)
+            {
+                (text[at++], text[at++]) = ((byte)'\\', (byte)'x');
+                (text[at++], text[at++]) = (digits[bytes[index] >> 4], digits[bytes[index] & 15]);
+            }
+
+            _output.Write(text[..(count * 4)]);
+            bytes = bytes[count..];
+        }
     }
 
     public void Pair(KeyValue pair, bool valueOnly = false)
