@@ -30,6 +30,18 @@ public sealed class MirrorCommandTests
     }
 
     [Fact]
+    public async Task The_first_copy_uses_transactions_as_large_as_the_destination_takes()
+    {
+        var keys = new SmallTransactions();
+        await using FakeServer server = await FakeServer.StartAsync(new Source(), keys);
+
+        await InProcessEtcdctl.RunAsync([$"--endpoints={server.Endpoint}", "make-mirror", server.Endpoint]);
+
+        Assert.Equal([25, 25, 25, 25], keys.Batches.Select(batch => batch.Length));
+        Assert.Equal(Enumerable.Range(100, 100).Select(number => $"{number}"), keys.Batches.SelectMany(batch => batch));
+    }
+
+    [Fact]
     public async Task The_read_ahead_stops_at_its_limit_and_continues_when_a_batch_is_consumed()
     {
         int read = 0;
@@ -76,6 +88,26 @@ public sealed class MirrorCommandTests
 
             Task SendAsync(WatchResponse response) => responseStream.WriteAsync(
                 new(response) { WatchId = request.WatchId, Header = new() { Revision = s_revisions[^1] } });
+        }
+    }
+
+    /// <summary>Has a hundred keys, at a revision at which <see cref="Source"/> ends the watch.</summary>
+    private sealed class SmallTransactions : KV.KVBase
+    {
+        public ConcurrentQueue<string[]> Batches { get; } = new();
+
+        public override Task<RangeResponse> Range(RangeRequest request, ServerCallContext context) =>
+            Task.FromResult(new RangeResponse
+            {
+                Header = new() { Revision = s_revisions[^1] },
+                Kvs = { Enumerable.Range(100, 100).Select(each => new KeyValue { Key = ByteString.CopyFromUtf8($"{each}") }) },
+            });
+
+        public override Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
+        {
+            Batches.Enqueue(request.Success.Count <= 30 ? [.. request.Success.Select(step => step.RequestPut.Key.ToStringUtf8())]
+                : throw new RpcException(new(StatusCode.InvalidArgument, "etcdserver: too many operations in txn request")));
+            return Task.FromResult(new TxnResponse { Header = new(), Succeeded = true });
         }
     }
 

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Grpc.Core;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Tools;
@@ -10,6 +11,9 @@ namespace Quorate.Etcdctl.Commands;
 /// </summary>
 internal static class MirrorCommand
 {
+    /// <summary>The most bytes that one transaction of the first copy has, unless a single key is larger.</summary>
+    private const int MaxBatchBytes = 512 << 10;
+
     private static readonly Flag<string> s_prefix = Flag.Text("prefix", "", "Mirror only the keys with this prefix");
     private static readonly Flag<long> s_rev = Flag.Integer("rev", 0,
         "Mirror only the changes from this revision on, and skip the initial copy of the existing keys. With 0 or 1, the "
@@ -102,28 +106,60 @@ internal static class MirrorCommand
 
     private static async Task CopyAsync(EtcdClient source, Mirror mirror, KeyRange range, long revision)
     {
+        List<EtcdPair> batch = [];
+        long bytes = 0;
         await foreach (EtcdPair pair in source.ReadAllAsync(range, 1000, revision).ConfigureAwait(false))
         {
-            await mirror.PutAsync(pair).ConfigureAwait(false);
+            bytes += pair.Key.Length + pair.Value.Length;
+            if (bytes > MaxBatchBytes)
+            {
+                await mirror.PutAsync(batch).ConfigureAwait(false);
+                (batch, bytes) = ([], pair.Key.Length + pair.Value.Length);
+            }
+
+            batch.Add(pair);
         }
+
+        await mirror.PutAsync(batch).ConfigureAwait(false);
     }
 
     private sealed class Mirror(EtcdClient destination, ByteString from, ByteString to, int mostOperations)
     {
+        private readonly int _mostOperations = mostOperations;
+        private int _batchSize = mostOperations;
         private long _applied;
 
         public long Applied => Interlocked.Read(ref _applied);
 
-        public async Task PutAsync(EtcdPair pair)
+        /// <summary>
+        /// Puts keys in as few transactions as the destination takes. Its limits may be lower than the defaults, so a refused
+        /// transaction is halved. Only the refusal of a single key is an error.
+        /// </summary>
+        public async Task PutAsync(List<EtcdPair> pairs)
         {
-            await destination.PutAsync(KeyOf(pair.Key), pair.Value).ConfigureAwait(false);
-            Interlocked.Increment(ref _applied);
+            for (int done = 0; done < pairs.Count;)
+            {
+                Operation[] steps =
+                    [.. pairs.Skip(done).Take(_batchSize).Select(pair => Operation.Put(KeyOf(pair.Key), pair.Value))];
+                try
+                {
+                    await (steps.Length > 1 ? destination.CommitAsync(new EtcdTransaction().Then(steps))
+                        : (Task)destination.PutAsync(KeyOf(pairs[done].Key), pairs[done].Value)).ConfigureAwait(false);
+                    done += steps.Length;
+                    Interlocked.Add(ref _applied, steps.Length);
+                }
+                catch (EtcdException error) when (steps.Length > 1
+                    && error.Code is StatusCode.InvalidArgument or StatusCode.ResourceExhausted)
+                {
+                    _batchSize = steps.Length / 2;
+                }
+            }
         }
 
         /// <summary>Applies the changes of one revision, in a single transaction if the limit of operations allows it.</summary>
         public async Task ApplyAsync(WatchEvent[] changes)
         {
-            foreach (WatchEvent[] part in changes.Chunk(mostOperations))
+            foreach (WatchEvent[] part in changes.Chunk(_mostOperations))
             {
                 Operation[] steps = [.. part.Select(change => change.IsDelete
                     ? Operation.Delete(KeyOf(change.Pair.Key))
