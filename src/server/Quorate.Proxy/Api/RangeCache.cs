@@ -17,7 +17,7 @@ namespace Quorate.Proxy.Api;
 /// </remarks>
 internal sealed class RangeCache : IDisposable
 {
-    /// <summary>The maximum number of cached results. It is low because each write is compared with all of them.</summary>
+    /// <summary>The maximum number of cached results. It is low because deleting a range visits all of them.</summary>
     private const int MaxResults = 2048;
 
     /// <summary>The maximum size in bytes of a result together with its request. Larger ones are not cached.</summary>
@@ -33,6 +33,7 @@ internal sealed class RangeCache : IDisposable
 
     /// <summary>The results, newest first.</summary>
     private readonly LinkedList<Entry> _byAge = [];
+    private readonly RangeIndex<LinkedListNode<Entry>> _byRange = new();
     private readonly ProxyMetrics _metrics;
     private readonly TimeProvider _time;
     private readonly ITimer _expiry;
@@ -103,6 +104,7 @@ internal sealed class RangeCache : IDisposable
             }
 
             _entries[key] = _byAge.AddFirst(new Entry(key, request.Key, request.RangeEnd, response, size, _time.GetTimestamp()));
+            _byRange.Add(request.Key, request.RangeEnd, _byAge.First!);
             _size += size;
             while (_size > _account.Budget.Limit / 8 || _entries.Count > MaxResults || !_memory.TryGrowTo(_size))
             {
@@ -131,6 +133,7 @@ internal sealed class RangeCache : IDisposable
             _mark++;
             _entries.Clear();
             _byAge.Clear();
+            _byRange.Clear();
             _size = 0;
             _memory.Clear();
             _metrics.CacheKeys.Set(0);
@@ -183,9 +186,8 @@ internal sealed class RangeCache : IDisposable
 
     private void Forget(ByteString key, ByteString end)
     {
-        for (LinkedListNode<Entry>? node = _byAge.First, next; node is not null; node = next)
+        foreach (LinkedListNode<Entry> node in end.IsEmpty ? _byRange.FindCandidates(key) : [.. _entries.Values])
         {
-            next = node.Next;
             if (KeyRanges.Overlap(node.Value.Key, node.Value.End, key, end))
             {
                 Remove(node);
@@ -197,6 +199,7 @@ internal sealed class RangeCache : IDisposable
     {
         _entries.Remove(node.Value.Id);
         _byAge.Remove(node);
+        _byRange.Remove(node.Value.Key, node.Value.End, node);
         _memory.ShrinkTo(_size -= node.Value.Size);
     }
 

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Net;
 using System.Net.Sockets;
 using Quorate.Client.Connections;
@@ -187,13 +188,36 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
         }
     }
 
+    /// <summary>Forwards the bytes that have arrived. Returns false if the sender has closed its connection.</summary>
+    private static async ValueTask<bool> ForwardAsync(Socket from, Socket to, CancellationToken cancellation)
+    {
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(128 << 10);
+        try
+        {
+            int count = await from.ReceiveAsync(buffer, cancellation).ConfigureAwait(false);
+            for (int sent = 0; sent < count;)
+            {
+                sent += await to.SendAsync(buffer.AsMemory(sent..count), cancellation).ConfigureAwait(false);
+            }
+
+            return count > 0;
+        }
+        finally
+        {
+            ArrayPool<byte>.Shared.Return(buffer);
+        }
+    }
+
     private static async Task CopyAsync(Socket from, Socket to, CancellationToken cancellation)
     {
         try
         {
-            await using var source = new NetworkStream(from);
-            await using var destination = new NetworkStream(to);
-            await source.CopyToAsync(destination, cancellation).ConfigureAwait(false);
+            // A receive without a buffer waits for data, so an idle connection holds no buffer.
+            do
+            {
+                await from.ReceiveAsync(Memory<byte>.Empty, cancellation).ConfigureAwait(false);
+            }
+            while (await ForwardAsync(from, to, cancellation).ConfigureAwait(false));
         }
         catch (Exception error) when (error is IOException or OperationCanceledException or ObjectDisposedException
             || IsSocketFailure(error))
