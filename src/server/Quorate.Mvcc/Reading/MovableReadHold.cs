@@ -47,6 +47,9 @@ internal sealed class MovableReadHold(LongReadLimiter states, StoreStateView rea
     private int _buildingRoom;
     private long _maxCompaction = reading.Revision;
 
+    /// <summary>Raised before the read releases its view of the database, after which the rows from it are invalid.</summary>
+    public event Action? LeavingView;
+
     /// <summary>Finds the lease of a key without its row; null if leases must be read from the rows.</summary>
     public KeyLeaseLookup? Leases { get; init; }
 
@@ -116,6 +119,13 @@ internal sealed class MovableReadHold(LongReadLimiter states, StoreStateView rea
         {
             throw Shortage();
         }
+    }
+
+    /// <summary>Like <see cref="Charge"/>, for memory that the read can do without. Returns false if there is none.</summary>
+    public bool TryChargeSpare(long bytes)
+    {
+        _uncounted += _memory is null ? bytes : 0;
+        return _memory?.TryAddSpare(bytes) != false;
     }
 
     /// <summary>Keeps the rows of a chunk until they are sent, if there is memory to spare.</summary>
@@ -230,6 +240,7 @@ internal sealed class MovableReadHold(LongReadLimiter states, StoreStateView rea
     /// </summary>
     private void DropRows()
     {
+        LeavingView?.Invoke();
         for (; _kept is not null; _kept = _kept.NextKept)
         {
             _kept.Rows = null;

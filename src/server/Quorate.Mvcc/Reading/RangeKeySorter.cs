@@ -27,6 +27,7 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
     /// The candidates so far. The top of the heap is the one that would come last in the response, and so is dropped first.
     /// </summary>
     private readonly PriorityQueue<bool, Candidate> _heap;
+    private readonly SortedValueCache? _values;
     private int _added;
     private long _comparedBytes;
 
@@ -39,6 +40,7 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
         _descends = descends;
         _capacity = capacity;
         _heap = new PriorityQueue<bool, Candidate>(this);
+        _values = target == SortTarget.Value ? new SortedValueCache(read) : null;
     }
 
     public int Count => _heap.Count;
@@ -46,6 +48,7 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
     /// <summary>Adds the next key of the range. Returns the work done, in units of one visited key.</summary>
     public int Add(in FoundKey key, Revision revision)
     {
+        _values?.Grow(_heap.Count);
         var candidate = new Candidate(FieldOf(key, revision), key.Place.Holder, key.Place.Index, _added++);
         if (_heap.Count == _capacity)
         {
@@ -96,8 +99,13 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
 
     private ReadOnlySpan<byte> ValueOf(Candidate candidate)
     {
+        if (_values!.TryGet(candidate.Number, out ReadOnlySpan<byte> known))
+        {
+            return known;
+        }
+
         _position.TryGet(FoundKey.At((candidate.Holder, candidate.Index)), out Revision revision);
-        return _read.PartsOf(revision).Value;
+        return _values.Load(candidate.Number, revision);
     }
 
     private int TakeWork()
@@ -125,7 +133,7 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
             case SortTarget.Value:
                 Span<byte> start = stackalloc byte[sizeof(long)];
                 start.Clear();
-                ReadOnlySpan<byte> value = _read.PartsOf(revision).Value;
+                ReadOnlySpan<byte> value = _values!.Load(_added, revision);
                 value[..Math.Min(value.Length, start.Length)].CopyTo(start);
                 return BinaryPrimitives.ReadInt64BigEndian(start) ^ long.MinValue;
             default:
