@@ -19,6 +19,11 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
     private readonly EtcdBytes _prefix;
     private readonly BackgroundLoop _loop;
     private readonly SettingsParser _names;
+    private readonly Lock _writing = new();
+
+    /// <summary>The settings from the state file or from <see cref="Set"/>, which last until the cluster's next view.</summary>
+    private readonly Dictionary<string, SettingsTable.Entry> _temporary = new(StringComparer.OrdinalIgnoreCase);
+    private volatile SettingsTable _settings = SettingsTable.Empty;
     private Task? _following;
     private volatile bool _isNotifying;
     private int _isDisposed;
@@ -42,6 +47,20 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
     /// The cluster refuses the read; or it does not answer, the source is not optional, and there is no readable state file.
     /// </exception>
     public override void Load() => Task.Run(LoadAsync).GetAwaiter().GetResult();
+
+    public override bool TryGet(string key, out string? value) => _settings.TryGet(key, out value);
+
+    public override IEnumerable<string> GetChildKeys(IEnumerable<string> earlierKeys, string? parentPath) =>
+        [.. _settings.ChildrenOf(parentPath).Concat(earlierKeys).Order(ConfigurationKeyComparer.Instance)];
+
+    public override void Set(string key, string? value)
+    {
+        lock (_writing)
+        {
+            SettingsTable.Entry[] entry = [_temporary[key] = new(key, Key: null, value)];
+            _settings = _settings.With(removed: entry, added: entry);
+        }
+    }
 
     public override string ToString() =>
         $"{nameof(EtcdConfigurationProvider)} for '{_source.Prefix}'{(_source.Optional ? " (Optional)" : "")}";
@@ -85,7 +104,7 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
         {
             if (_source.StateFile is { } file && StateFile.Read(file) is { } known)
             {
-                Data = known;
+                known.ToList().ForEach(each => Set(each.Key, each.Value));
             }
             else if (!_source.Optional)
             {
@@ -132,17 +151,21 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
     /// <returns>False if the settings have not changed.</returns>
     private bool Apply(CacheView view, bool isFirst)
     {
-        Dictionary<string, string?> settings = _names.Of(view.Pairs, _source.Prefix);
-        bool hasChanged = settings.Count != Data.Count
-            || settings.Any(each => !Data.TryGetValue(each.Key, out string? value) || value != each.Value);
-        if (hasChanged)
+        (List<SettingsTable.Entry> removed, List<SettingsTable.Entry> added) = _names.ChangesTo(view, _source.Prefix);
+        SettingsTable before, after;
+        lock (_writing)
         {
-            Data = settings;
+            removed.AddRange(_temporary.Values);
+            _temporary.Clear();
+            before = _settings;
+            _settings = after = before.With(removed, added);
         }
 
+        bool hasChanged = removed.Concat(added).Any(each =>
+            before.TryGet(each.Name, out string? old) != after.TryGet(each.Name, out string? value) || old != value);
         if (_source.StateFile is { } file && (hasChanged || isFirst))
         {
-            _loop.Try($"writing {file}", () => StateFile.Write(file, settings));
+            _loop.Try($"writing {file}", () => StateFile.Write(file, after.ToDictionary()));
         }
 
         return hasChanged;

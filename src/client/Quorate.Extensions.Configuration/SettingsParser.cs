@@ -20,41 +20,40 @@ internal sealed partial class SettingsParser(ILogger logger)
     };
 
     private readonly ILogger _logger = logger;
-    private Dictionary<EtcdBytes, Parsed> _last = [];
+    private readonly Dictionary<EtcdBytes, Parsed> _parsed = [];
+    private CacheView? _last;
 
-    /// <summary>
-    /// Converts pairs to settings. If two keys stand for the same setting, the later one in the order of keys wins.
-    /// </summary>
+    /// <summary>Returns the settings that have to be removed and added since the previous call.</summary>
     /// <param name="prefix">
     /// The prefix that all keys have. If it is not empty and does not end with "/" or ":", keys that continue its last name are
     /// skipped: "app" does not include "apples".
     /// </param>
-    public Dictionary<string, string?> Of(IEnumerable<EtcdPair> pairs, string prefix)
+    public (List<SettingsTable.Entry> Removed, List<SettingsTable.Entry> Added) ChangesTo(CacheView view, string prefix)
     {
         int prefixLength = System.Text.Encoding.UTF8.GetByteCount(prefix);
         bool isWhole = prefix is "" or [.., '/' or ':'];
-        var settings = new Dictionary<string, string?>(StringComparer.OrdinalIgnoreCase);
-        var current = new Dictionary<EtcdBytes, Parsed>();
-        foreach (EtcdPair pair in pairs)
+        List<SettingsTable.Entry> removed = [], added = [];
+        foreach ((EtcdBytes key, EtcdPair? pair) in view.ChangesSince(_last))
         {
-            string name = System.Text.Encoding.UTF8.GetString(pair.Key.Span[prefixLength..]);
-            if (!isWhole && name is not ("" or ['/' or ':', ..]))
+            string name = System.Text.Encoding.UTF8.GetString(key.Memory.Span[prefixLength..]);
+            Parsed? before = _parsed.GetValueOrDefault(key);
+            if ((!isWhole && name is not ("" or ['/' or ':', ..])) || before?.Text == pair?.ValueText)
             {
                 continue;
             }
 
-            string[] sections = name.Split(['/', ':'], StringSplitOptions.RemoveEmptyEntries);
-            Parsed? before = _last.GetValueOrDefault((EtcdBytes)pair.Key);
-            Parsed parsed = current[(EtcdBytes)pair.Key] = before?.Text == pair.ValueText ? before
-                : Parse(pair, string.Join(ConfigurationPath.KeyDelimiter, sections), before);
-            foreach ((string setting, string? value) in parsed.Settings)
+            removed.AddRange(before?.EntriesOf(key) ?? []);
+            _parsed.Remove(key);
+            if (pair is not null)
             {
-                settings[setting] = value;
+                string[] sections = name.Split(['/', ':'], StringSplitOptions.RemoveEmptyEntries);
+                _parsed[key] = Parse(pair, string.Join(ConfigurationPath.KeyDelimiter, sections), before);
+                added.AddRange(_parsed[key].EntriesOf(key));
             }
         }
 
-        _last = current;
-        return settings;
+        _last = view;
+        return (removed, added);
     }
 
     private Parsed Parse(EtcdPair pair, string name, Parsed? before)
@@ -65,7 +64,7 @@ internal sealed partial class SettingsParser(ILogger logger)
             try
             {
                 using var json = JsonDocument.Parse(trimmed, s_json);
-                var parsed = new Parsed(text, IsJson: true, []);
+                var parsed = new Parsed(text, IsJson: true, new(StringComparer.OrdinalIgnoreCase));
                 Add(parsed.Settings, name, json.RootElement);
                 return parsed;
             }
@@ -99,6 +98,10 @@ internal sealed partial class SettingsParser(ILogger logger)
                     Add(settings, Join(name, property.Name), property.Value);
                 }
 
+                break;
+            case JsonValueKind.Array when value.GetArrayLength() == 0 && name.Length > 0:
+                // The binder makes an empty collection of this, as with .NET's own provider for JSON.
+                settings[name] = "";
                 break;
             case JsonValueKind.Array:
                 int index = 0;
@@ -137,5 +140,9 @@ internal sealed partial class SettingsParser(ILogger logger)
     /// The current value of a key, and the settings parsed from it. If a JSON value has become malformed, the settings are still
     /// those of the last valid value.
     /// </summary>
-    private sealed record Parsed(string Text, bool IsJson, Dictionary<string, string?> Settings);
+    private sealed record Parsed(string Text, bool IsJson, Dictionary<string, string?> Settings)
+    {
+        public IEnumerable<SettingsTable.Entry> EntriesOf(EtcdBytes key) =>
+            Settings.Select(each => new SettingsTable.Entry(each.Key, key, each.Value));
+    }
 }

@@ -14,6 +14,7 @@ internal sealed class EtcdResolver(EtcdClient client, string prefix, ResolverOpt
     private readonly string _scheme =
         options.ChannelOptions.Credentials == ChannelCredentials.Insecure ? Uri.UriSchemeHttp : Uri.UriSchemeHttps;
 
+    private readonly RegisteredHosts _hosts = new();
     private bool _hasResolved;
 
     public override void Start(Action<ResolverResult> listener) => _ = Task.Run(async () =>
@@ -33,10 +34,11 @@ internal sealed class EtcdResolver(EtcdClient client, string prefix, ResolverOpt
     {
         try
         {
-            await _watch.FollowAsync(hosts =>
+            await _watch.FollowAsync(changes =>
             {
+                changes.ForEach(change => _hosts.Set(change.Key, change.Address));
                 _hasResolved = true;
-                listener(Resolve(hosts.Select(host => host.Address)));
+                listener(Resolve(_hosts.Addresses));
             }, stop).ConfigureAwait(false);
         }
         catch (Exception error) when (!_hasResolved && !_disposed.IsCancellationRequested)

@@ -11,11 +11,15 @@ internal sealed partial class RegistrationWatch(EtcdClient client, string prefix
 {
     private readonly ILogger _logger = logger;
 
-    private Dictionary<string, (string Value, ServiceAddress? Address)> _known = [];
+    private readonly HashSet<EtcdBytes> _skipped = [];
+    private CacheView? _last;
 
-    /// <summary>Reports all registrations, at once and after each change. It ends only with an exception.</summary>
-    /// <param name="apply">Gets the addresses in the order of their keys, and the keys without the prefix.</param>
-    public async Task FollowAsync(Action<List<(string Key, ServiceAddress Address)>> apply, CancellationToken closing)
+    /// <summary>
+    /// Reports the changed registrations, at once and after each change. The first report of this object has all of them. It ends
+    /// only with an exception.
+    /// </summary>
+    /// <param name="apply">Gets the keys without the prefix, each with its address, or with null if it has none any more.</param>
+    public async Task FollowAsync(Action<List<(string Key, ServiceAddress? Address)>> apply, CancellationToken closing)
     {
         EtcdCache cache = await client.OpenCacheAsync(KeyRange.Prefix(prefix), closing).ConfigureAwait(false);
         await using (cache.ConfigureAwait(false))
@@ -29,28 +33,25 @@ internal sealed partial class RegistrationWatch(EtcdClient client, string prefix
         throw new OperationCanceledException("the watch has ended");
     }
 
-    private List<(string Key, ServiceAddress Address)> Read(CacheView view)
+    private List<(string Key, ServiceAddress? Address)> Read(CacheView view)
     {
-        List<(string, ServiceAddress)> hosts = [];
-        Dictionary<string, (string Value, ServiceAddress? Address)> known = [];
-        foreach (EtcdPair pair in view.Pairs)
+        List<(string, ServiceAddress?)> changes = [];
+        foreach ((EtcdBytes key, EtcdPair? pair) in view.ChangesSince(_last))
         {
-            (string key, string value) = (pair.KeyText, pair.ValueText);
-            bool isNew = !_known.TryGetValue(key, out (string Value, ServiceAddress? Address) last);
-            ServiceAddress? address = last.Value == value ? last.Address : ServiceAddress.Parse(pair.Value);
-            known[key] = (value, address);
-            if (address is not null)
+            ServiceAddress? address = pair is null ? null : ServiceAddress.Parse(pair.Value);
+            changes.Add((System.Text.Encoding.UTF8.GetString(key.Memory.Span)[prefix.Length..], address));
+            if (pair is null || address is not null)
             {
-                hosts.Add((key[prefix.Length..], address));
+                _skipped.Remove(key);
             }
-            else if (isNew || last.Address is not null)
+            else if (_skipped.Add(key))
             {
-                LogSkipped(key);
+                LogSkipped(pair.KeyText);
             }
         }
 
-        _known = known;
-        return hosts;
+        _last = view;
+        return changes;
     }
 
     [LoggerMessage(1, LogLevel.Warning, "The value of {Key} is skipped: it is neither a URL nor JSON with a host in \"Addr\"")]

@@ -16,7 +16,7 @@ internal sealed class ServiceDirectory(EtcdClient client, string prefix, ILogger
     private readonly Dictionary<string, CancellationTokenSource> _changes = new(StringComparer.OrdinalIgnoreCase);
     private readonly CancellationTokenSource _closing = new();
     private readonly TaskCompletionSource _tried = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private ILookup<string, ServiceAddress>? _hosts;
+    private readonly Dictionary<string, RegisteredHosts> _hosts = new(StringComparer.OrdinalIgnoreCase);
     private Task? _following;
 
     /// <summary>
@@ -40,7 +40,7 @@ internal sealed class ServiceDirectory(EtcdClient client, string prefix, ILogger
                 _changes[name] = change = new CancellationTokenSource();
             }
 
-            return ([.. _hosts?[name].Distinct() ?? []], change.Token);
+            return ([.. _hosts.GetValueOrDefault(name)?.Addresses.Distinct() ?? []], change.Token);
         }
     }
 
@@ -57,9 +57,9 @@ internal sealed class ServiceDirectory(EtcdClient client, string prefix, ILogger
     {
         try
         {
-            await _watch.FollowAsync(hosts =>
+            await _watch.FollowAsync(changes =>
             {
-                Apply(ByName(hosts));
+                Apply(changes);
                 _tried.TrySetResult();
             }, closing).ConfigureAwait(false);
         }
@@ -69,25 +69,28 @@ internal sealed class ServiceDirectory(EtcdClient client, string prefix, ILogger
         }
     }
 
-    private void Apply(ILookup<string, ServiceAddress> hosts)
+    /// <summary>The name of a key's service is the part before its last slash.</summary>
+    private void Apply(List<(string Key, ServiceAddress? Address)> changes)
     {
         List<CancellationTokenSource> changed = [];
         lock (_lock)
         {
-            foreach (string name in _changes.Keys.Where(name => !hosts[name].SequenceEqual(_hosts?[name] ?? [])).ToArray())
+            foreach ((string key, ServiceAddress? address) in changes.Where(each => each.Key.LastIndexOf('/') > 0))
             {
-                _changes.Remove(name, out CancellationTokenSource? change);
-                changed.Add(change!);
-            }
+                string name = key[..key.LastIndexOf('/')];
+                RegisteredHosts hosts = _hosts[name] = _hosts.GetValueOrDefault(name) ?? new RegisteredHosts();
+                if (hosts.Set(key, address) && _changes.Remove(name, out CancellationTokenSource? change))
+                {
+                    changed.Add(change);
+                }
 
-            _hosts = hosts;
+                if (hosts.Addresses.Count == 0)
+                {
+                    _hosts.Remove(name);
+                }
+            }
         }
 
         changed.ForEach(change => _loop.Try("a subscriber to changes", change.Cancel));
     }
-
-    /// <summary>Groups the addresses by the name of their service, which is the part of the key before the last slash.</summary>
-    private static ILookup<string, ServiceAddress> ByName(List<(string Key, ServiceAddress Address)> hosts) =>
-        hosts.Where(host => host.Key.LastIndexOf('/') > 0)
-            .ToLookup(host => host.Key[..host.Key.LastIndexOf('/')], host => host.Address, StringComparer.OrdinalIgnoreCase);
 }

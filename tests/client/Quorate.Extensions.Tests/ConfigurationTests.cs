@@ -36,6 +36,25 @@ public sealed class ConfigurationTests
     }
 
     [Fact]
+    public async Task A_setting_comes_from_the_program_until_the_next_change_and_otherwise_from_the_last_key_that_has_it()
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        await etcd.Client.PutAsync("app/Shop", """{ "Open": "json", "Days": [] }""");
+        await etcd.Client.PutAsync("app/shop/open", "key");
+        using var manager = new ConfigurationManager();
+        manager.AddEtcd("app/", Patient.Options with { Endpoints = etcd.Endpoints });
+        Assert.Equal("key", manager["Shop:Open"]);
+        Assert.Equal(["days", "open"], manager.GetSection("SHOP").GetChildren().Select(each => each.Key.ToLowerInvariant()));
+        Assert.Equal("", manager["Shop:Days"]);
+
+        manager["Shop:Open"] = "program";
+        Assert.Equal("program", manager["shop:open"]);
+        await etcd.Client.DeleteAsync("app/shop/open");
+
+        await Eventually.HoldsAsync(() => manager["Shop:Open"] == "json");
+    }
+
+    [Fact]
     public async Task Settings_are_loaded_from_a_local_cache_file_until_the_cluster_is_reachable()
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();

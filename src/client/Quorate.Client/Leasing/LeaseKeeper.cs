@@ -28,6 +28,9 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     private TaskCompletionSource _added = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task? _running;
 
+    /// <summary>When the loop went to sleep, and for how long; null while it is awake.</summary>
+    private (long Since, TimeSpan Length)? _sleep;
+
     /// <summary>Cancelled when the client is disposed.</summary>
     public CancellationToken Closing => _closing.Token;
 
@@ -50,7 +53,13 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
             }
 
             _running ??= Task.Run(RunAsync);
-            _added.TrySetResult();
+
+            // Each round of the loop visits all leases, so wake it only if it would come too late for this one.
+            if (_sleep is not var (since, length) || lease.UntilDue < length - _time.GetElapsedTime(since))
+            {
+                _added.TrySetResult();
+            }
+
             return lease;
         }
     }
@@ -220,7 +229,7 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
             }
 
             using var waited = CancellationTokenSource.CreateLinkedTokenSource(_closing.Token);
-            Task time = Task.Delay(UntilNext(leases), _time, waited.Token);
+            Task time = Task.Delay(BeginSleep(leases), _time, waited.Token);
             Task first = await Task.WhenAny(reading, added, time).ConfigureAwait(false);
             await waited.CancelAsync().ConfigureAwait(false);
             _closing.Token.ThrowIfCancellationRequested();
@@ -351,6 +360,17 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     private static TimeSpan UntilCheck(KeptLease lease, TimeSpan waited) =>
         (waited < lease.Interval && lease.Interval < Patience(lease) ? lease.Interval : Patience(lease)) - waited;
 
+    private TimeSpan BeginSleep(KeptLease[] leases)
+    {
+        TimeSpan length = UntilNext(leases);
+        lock (_lock)
+        {
+            _sleep = (_time.GetTimestamp(), length);
+        }
+
+        return length;
+    }
+
     private KeptLease[] All()
     {
         lock (_lock)
@@ -363,6 +383,7 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     {
         lock (_lock)
         {
+            _sleep = null;
             _added = _added.Task.IsCompleted ? new(TaskCreationOptions.RunContinuationsAsynchronously) : _added;
             return _added.Task;
         }
