@@ -15,11 +15,16 @@ internal sealed class NameServer : IDisposable
     public NameServer(Dictionary<string, (ushort Priority, ushort Weight, ushort Port, string Target)[]> records)
     {
         _records = records;
-        Lookup = new LookupClient(new LookupClientOptions((IPEndPoint)_socket.Client.LocalEndPoint!) { UseCache = false });
+        Lookup = new LookupClient(new LookupClientOptions(Address) { UseCache = false });
         _ = AnswerAsync();
     }
 
     public ILookupClient Lookup { get; }
+
+    public IPEndPoint Address => (IPEndPoint)_socket.Client.LocalEndPoint!;
+
+    /// <summary>Whether it answers SERVFAIL for a name without records.</summary>
+    public bool Fails { get; init; }
 
     public void Dispose() => _socket.Dispose();
 
@@ -51,7 +56,8 @@ internal sealed class NameServer : IDisposable
 
         byte[] asked = question[HeaderLength..(place + 5)];
         var records = _records.GetValueOrDefault(string.Join('.', labels)) ?? [];
-        List<byte> answer = [question[0], question[1], 0x85, (byte)(records.Length > 0 ? 0 : 3),
+        byte missing = (byte)(Fails ? DnsHeaderResponseCode.ServerFailure : DnsHeaderResponseCode.NotExistentDomain);
+        List<byte> answer = [question[0], question[1], 0x85, records.Length > 0 ? (byte)0 : missing,
             0, 1, 0, (byte)records.Length, 0, 0, 0, 0, .. asked];
         foreach ((ushort priority, ushort weight, ushort port, string target) in records)
         {

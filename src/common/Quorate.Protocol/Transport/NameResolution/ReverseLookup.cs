@@ -26,7 +26,8 @@ internal static class ReverseLookup
     {
         try
         {
-            IDnsQueryResponse response = await CreateClient().QueryReverseAsync(address, cancellation).ConfigureAwait(false);
+            IDnsQueryResponse response = await new OrderedNameServers(CreateClient())
+                .QueryAsync(address.GetArpaName(), QueryType.PTR, cancellation).ConfigureAwait(false);
             return [.. response.Answers.PtrRecords().Select(record => record.PtrDomainName.Original)];
         }
         catch (Exception error) when (error is DnsResponseException or ArgumentException or AggregateException)
@@ -40,12 +41,8 @@ internal static class ReverseLookup
     /// Creates a new DNS client for each query. A shared one would cache records, which go stale quickly where addresses are
     /// reused, as those of Kubernetes pods are.
     /// </summary>
-    private static LookupClient CreateClient()
-    {
-        LookupClientOptions options = OperatingSystem.IsWindows() ? new() : new ResolverSettings(ReadLines(ResolverFile)).Options;
-        options.UseRandomNameServer = false;
-        return new LookupClient(options);
-    }
+    private static LookupClient CreateClient() =>
+        new(OperatingSystem.IsWindows() ? new LookupClientOptions() : new ResolverSettings(ReadLines(ResolverFile)).Options);
 
     private static string[] ReadLines(string path)
     {

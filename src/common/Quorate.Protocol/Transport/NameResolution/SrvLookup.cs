@@ -21,14 +21,13 @@ internal static class SrvLookup
     public static async Task<IReadOnlyList<SrvTarget>> QueryAsync(
         string name, ILookupClient? lookup, ResolverSettings? settings, CancellationToken cancellation)
     {
-        lookup ??= ResolverSettings.System;
+        var servers = new OrderedNameServers(lookup ?? ResolverSettings.System);
         DnsResponseException? failure = null;
         foreach (string fullName in (settings ?? ResolverSettings.Own).FullNames(name))
         {
             try
             {
-                IDnsQueryResponse answer =
-                    await lookup.QueryAsync(fullName, QueryType.SRV, cancellationToken: cancellation).ConfigureAwait(false);
+                IDnsQueryResponse answer = await servers.QueryAsync(fullName, QueryType.SRV, cancellation).ConfigureAwait(false);
                 if (answer.Answers.OfType<SrvRecord>().OrderBy(record => record.Priority).ToArray() is [_, ..] records)
                 {
                     return Array.ConvertAll(records, ToTarget);

@@ -1,0 +1,41 @@
+using DnsClient;
+
+namespace Quorate.Protocol.Transport.NameResolution;
+
+/// <summary>
+/// Asks name servers in order, as the system's resolver does. The DNS library would start with any of them, and go on after an
+/// answer that a name does not exist. A server that fails goes to the end for this object's later queries.
+/// </summary>
+internal sealed class OrderedNameServers(ILookupClient lookup)
+{
+    private readonly List<NameServer> _servers = [.. lookup.NameServers];
+
+    /// <summary>Returns the first answer that has records or denies them. If all servers fail, the last one decides.</summary>
+    /// <exception cref="DnsResponseException">The last server has not answered.</exception>
+    public async Task<IDnsQueryResponse> QueryAsync(string name, QueryType type, CancellationToken cancellation)
+    {
+        for (int left = _servers.Count; left > 1; left--)
+        {
+            try
+            {
+                IDnsQueryResponse answer = await AskFirstAsync().ConfigureAwait(false);
+                if (answer.Header.ResponseCode is DnsHeaderResponseCode.NoError or DnsHeaderResponseCode.NotExistentDomain)
+                {
+                    return answer;
+                }
+            }
+            catch (DnsResponseException) when (!cancellation.IsCancellationRequested)
+            {
+                // The next server may answer.
+            }
+
+            _servers.Add(_servers[0]);
+            _servers.RemoveAt(0);
+        }
+
+        return await AskFirstAsync().ConfigureAwait(false);
+
+        Task<IDnsQueryResponse> AskFirstAsync() =>
+            lookup.QueryServerAsync(_servers.Take(1).ToArray(), name, type, cancellationToken: cancellation);
+    }
+}

@@ -1,0 +1,19 @@
+using DnsClient;
+using Quorate.Protocol.Transport.NameResolution;
+using NameServer = Quorate.Tests.Support.NameServer;
+
+namespace Quorate.Client.Tests;
+
+public sealed class OrderedNameServersTests
+{
+    [Theory]
+    [InlineData(false, 0)]
+    [InlineData(true, 1)]
+    public async Task The_second_server_is_asked_after_SERVFAIL_but_not_after_NXDOMAIN(bool fails, int records)
+    {
+        using NameServer first = new([]) { Fails = fails }, second = new(new() { ["a.example"] = [(0, 0, 1, "m1")] });
+        var lookup = new LookupClient(first.Address, second.Address);
+
+        Assert.Equal(records, (await SrvLookup.QueryAsync("a.example.", lookup, null, CancellationToken.None)).Count);
+    }
+}
