@@ -84,6 +84,15 @@ internal static class SnapshotRestore
     private static void CopyDatabase(string path, string directory, bool skipsCheck)
     {
         using Stream source = Open(path);
+        var chunk = new byte[2048 * Sector];
+        int count = source.ReadAtLeast(chunk, chunk.Length, throwOnEndOfStream: false);
+
+        // A database begins with the number of its first page, which is 0.
+        if (chunk is [0x1f, 0x8b, ..] or [(byte)'P', (byte)'K', 3, 4, ..])
+        {
+            throw new BackupException($"{path} is compressed with {(chunk[0] == 'P' ? "zip" : "gzip")}; unpack it first");
+        }
+
         if (source.CanSeek)
         {
             CheckLength(path, source.Length, skipsCheck);
@@ -92,19 +101,19 @@ internal static class SnapshotRestore
         LocalFileSystem.Instance.CreateDurableDirectory(directory);
         using IFile target = LocalFileSystem.Instance.Open($"{directory}/db", OpenMode.Create);
         using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        var chunk = new byte[2048 * Sector];
         byte[] stored = [];
         long length = 0;
-        for (int count = chunk.Length; count == chunk.Length; length += count)
+        while (count > 0)
         {
             // A database and a full chunk both consist of whole sectors. So the hash after the database never spans two chunks,
             // and shows as a remainder of HashSize bytes in the last chunk.
-            count = source.ReadAtLeast(chunk, chunk.Length, throwOnEndOfStream: false);
             int data = count % Sector == HashSize ? count - HashSize : count;
             hash.AppendData(chunk, 0, data);
             target.Write(length, chunk.AsSpan(0, data));
             target.StartWriteback(length, data);
             stored = chunk[data..count];
+            length += count;
+            count = count < chunk.Length ? 0 : source.ReadAtLeast(chunk, chunk.Length, throwOnEndOfStream: false);
         }
 
         CheckLength(path, length, skipsCheck);

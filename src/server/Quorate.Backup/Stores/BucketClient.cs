@@ -137,15 +137,21 @@ internal sealed class BucketClient : IDisposable
     /// </summary>
     public async Task<GetObjectResponse?> GetAsync(string name, long offset, CancellationToken cancellation)
     {
-        var request = new GetObjectRequest { BucketName = Name, Key = Prefix + name };
-        if (offset > 0)
-        {
-            request.ByteRange = new ByteRange($"bytes={offset}-");
-        }
-
+        // Without a range, the SDK takes the ETag for an MD5 of the content, which it is not on many services.
+        var request = new GetObjectRequest { BucketName = Name, Key = Prefix + name, ByteRange = new($"bytes={offset}-") };
         try
         {
             return await Client.GetObjectAsync(request, cancellation).ConfigureAwait(false);
+        }
+        catch (AmazonS3Exception error) when (offset == 0 && error.StatusCode == HttpStatusCode.RequestedRangeNotSatisfiable)
+        {
+            // Only an empty object lacks the byte 0.
+            GetObjectMetadataResponse head =
+                await Client.GetObjectMetadataAsync(Name, request.Key, cancellation).ConfigureAwait(false);
+            var empty =
+                new GetObjectResponse { ETag = head.ETag, LastModified = head.LastModified, ResponseStream = Stream.Null };
+            head.Metadata.Keys.ToList().ForEach(key => empty.Metadata.Add(key, head.Metadata[key]));
+            return empty;
         }
         catch (AmazonS3Exception error) when (error.ErrorCode == "NoSuchKey")
         {

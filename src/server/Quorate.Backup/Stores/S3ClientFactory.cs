@@ -6,6 +6,7 @@ using Amazon.Runtime.CredentialManagement.Internal;
 using Amazon.S3;
 using Quorate.Client.Connections;
 using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Proxies;
 
 namespace Quorate.Backup.Stores;
 
@@ -112,6 +113,7 @@ internal static class S3ClientFactory
             ConnectCallback = (context, cancellation) => new(Dialer.Default.OpenAsync(context.DnsEndPoint, cancellation)),
             ConnectTimeout = TimeSpan.FromSeconds(5),
             PooledConnectionLifetime = TimeSpan.FromMinutes(5),
+            Proxy = new ProxyWithExceptions(HttpClient.DefaultProxy, WebProxies.FromEnvironment()),
             SslOptions = tls ?? new SslClientAuthenticationOptions(),
         }))
         {

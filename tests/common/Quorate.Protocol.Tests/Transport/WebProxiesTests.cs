@@ -11,6 +11,15 @@ public sealed class WebProxiesTests
     private const string Proxy = "http://user:secret@proxy.example:3128";
 
     [Theory]
+    [InlineData("https://10.1.2.3", true)]
+    [InlineData("https://s3.corp.example", true)]
+    [InlineData("http://[::1]:9000", true)]
+    [InlineData("https://s3.other.example", false)]
+    public void The_proxy_of_NET_gets_the_same_exceptions(string url, bool isDirect) => Assert.Equal(isDirect,
+        new ProxyWithExceptions(new System.Net.WebProxy(Proxy), new WebProxies("", "10.0.0.0/8,corp.example"))
+            .GetProxy(new Uri(url)) is null);
+
+    [Theory]
     [InlineData("", "192.168.10.1", false)]
     [InlineData("", "127.0.0.1", true)]
     [InlineData("", "127.8.9.10", true)]

@@ -135,6 +135,8 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
     [InlineData("cat s.db | $0 snapshot restore -", 0, "restored snapshot")]
     [InlineData("head -c 8192 s.db | $0 snapshot restore -", 1, "snapshot missing hash")]
     [InlineData("head -c 8224 s.db | $0 snapshot restore -", 1, "expected sha256")]
+    [InlineData("gzip s.db; $0 snapshot restore s.db.gz", 1, "compressed with gzip; unpack it first")]
+    [InlineData("gzip < s.db | $0 snapshot restore - --skip-hash-check", 1, "unpack it first")]
     [InlineData("cat s.db | $0 snapshot status /dev/stdin", 1, "needs a regular file")]
     public async Task Etcdutl_restores_a_complete_snapshot_from_a_pipe(string command, int code, string message)
     {

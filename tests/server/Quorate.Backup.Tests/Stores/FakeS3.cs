@@ -72,7 +72,9 @@ internal sealed class FakeS3 : HttpMessageHandler
         {
             case "GET" when key.Length == 0:
                 return query["list-type"] is null ? ListUploads(query["prefix"] ?? "") : List(query);
-            case "GET" when Objects.TryGetValue(key, out var stored):
+            case "GET" when request.Headers.Range is not null && Objects.GetValueOrDefault(key).Content is []:
+                return Error(416, "InvalidRange");
+            case "GET" or "HEAD" when Objects.TryGetValue(key, out var stored):
                 HttpResponseMessage response = Stored(stored.Content, (int)(request.Headers.Range?.Ranges.Single().From ?? 0));
                 response.Headers.Add("x-amz-meta-upload", stored.UploadId);
                 return response;

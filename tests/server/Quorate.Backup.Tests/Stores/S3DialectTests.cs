@@ -17,6 +17,30 @@ public sealed class S3DialectTests : S3Fixture
         StoreContract.Check(store, largeLength: 10);
     }
 
+    /// <summary>Buckets with keys of their owner's choice do this.</summary>
+    [Theory]
+    [InlineData(0)]
+    [InlineData(10)]
+    public void A_file_is_read_although_its_ETag_is_no_MD5(int length)
+    {
+        Service.Objects["p/file"] = (new byte[length], null);
+        Service.Fault = (_, answer) =>
+        {
+            HttpResponseMessage response = answer();
+            response.Headers.ETag = new($"\"{new string('a', 32)}\"");
+            return response;
+        };
+        using S3Store store = Open();
+        using var content = new MemoryStream();
+
+        using (Stream file = store.Open("file")!)
+        {
+            file.CopyTo(content);
+        }
+
+        Assert.Equal(length, content.Length);
+    }
+
     /// <summary>Ceph does this if the permission to list is limited to a prefix.</summary>
     [Fact]
     public void A_403_response_means_a_missing_file_only_if_a_listing_does_not_show_the_file()

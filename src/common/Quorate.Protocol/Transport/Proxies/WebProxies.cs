@@ -28,14 +28,21 @@ internal sealed class WebProxies(string proxy, string direct, Action<string, str
     public static WebProxies FromEnvironment(Action<string, string>? used = null) =>
         new(Variable("HTTPS_PROXY"), Variable("NO_PROXY"), used);
 
+    /// <summary>Whether a host is on loopback or in NO_PROXY.</summary>
+    /// <param name="host">A host name or an IP address.</param>
+    public bool IsDirect(string host, int port)
+    {
+        string name = host.TrimEnd('.');
+        _ = IPAddress.TryParse(name, out IPAddress? address);
+        return name.Equals("localhost", StringComparison.OrdinalIgnoreCase)
+            || (address is not null && IPAddress.IsLoopback(address)) || _direct.Any(rule => rule.Matches(name, address, port));
+    }
+
     /// <summary>Whether connections to a host must use the proxy.</summary>
     /// <param name="host">A host name or an IP address.</param>
     public bool Applies(string host, int port)
     {
-        string name = host.TrimEnd('.');
-        _ = IPAddress.TryParse(name, out IPAddress? address);
-        if (!_isSet || name.Equals("localhost", StringComparison.OrdinalIgnoreCase)
-            || (address is not null && IPAddress.IsLoopback(address)) || _direct.Any(rule => rule.Matches(name, address, port)))
+        if (!_isSet || IsDirect(host, port))
         {
             return false;
         }
