@@ -65,6 +65,21 @@ public sealed class ImportFileTests
                 file.Read().Select(pair => $"{pair.Key.ToStringUtf8()}={pair.Value.ToStringUtf8()}"));
         });
 
+    [Theory]
+    [InlineData("[{'key':'a','flags':7,'value':'MjA='}]")]
+    [InlineData("{'header':{},'count':'1','kvs':[{'key':'YQ==','createRevision':'2','modRevision':'2','value':'MjA='}]}")]
+    public void The_dumps_of_Consul_and_of_grpcurl_are_decoded(string text)
+    {
+        using ImportFile file = Parse(text, Encoding.UTF8);
+        Assert.Equal(["a=20"], file.Read().Select(pair => $"{pair.Key.ToStringUtf8()}={pair.Value.ToStringUtf8()}"));
+    }
+
+    [Theory]
+    [InlineData("[{'key':'a','value':'text'}]")]
+    [InlineData("[]")]
+    public void An_array_is_not_taken_for_the_dump_of_Consul_without_its_flags(string text) =>
+        Assert.Contains("consul kv export", Assert.Throws<InvalidDataException>(() => Parse(text, Encoding.UTF8)).Message);
+
     [Fact]
     public void The_summary_is_found_wherever_a_block_of_the_input_ends() => Assert.All(Enumerable.Range(65_400, 150), padding =>
     {

@@ -9,7 +9,7 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Admin.Exports;
 
-/// <summary>Reads the file of <see cref="ExportWriter"/>, or a range response as "etcdctl get -w json" prints it.</summary>
+/// <summary>Reads the file of <see cref="ExportWriter"/>, a range response in JSON, or the export of Consul.</summary>
 /// <param name="joinedLines">A temporary file in which the lines of a value are collected.</param>
 internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream joinedLines, int maxValueBytes)
 {
@@ -91,7 +91,14 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
 
     private void ReadDocument()
     {
-        Require(json.Next() == JsonTokenType.StartObject, $"expected a JSON object; {Expected}");
+        JsonTokenType first = json.Next();
+        if (first == JsonTokenType.StartArray)
+        {
+            ReadConsulPairs();
+            return;
+        }
+
+        Require(first == JsonTokenType.StartObject, $"expected a JSON object; {Expected}");
         HashSet<string> fields = [];
         long count = 0;
         while (NextField(fields) is { } name)
@@ -140,6 +147,43 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
             "no key has a value, as after `get --keys-only`; if all values are really empty, use `etcdctl export`");
     }
 
+    /// <summary>
+    /// Reads the rest of what "consul kv export" prints. Its keys are text and its values base64, and only the field "flags"
+    /// tells it from an array whose values are text. etcd has no place for those flags.
+    /// </summary>
+    private void ReadConsulPairs()
+    {
+        const string Problem = $"expected a JSON object, or the key, flags and value of `consul kv export`; {Expected}";
+        while (json.Next() is not JsonTokenType.EndArray and var token)
+        {
+            Require(token == JsonTokenType.StartObject, Problem);
+            (int line, var pair) = (json.Line, new KeyValue());
+            _pairFields.Clear();
+            while (NextField(_pairFields) is { } name)
+            {
+                Require(name is "key" or "flags" or "value", Problem);
+                if (name == "key")
+                {
+                    pair.Key = ReadBytes(name, isBase64: false);
+                }
+                else if (name == "value")
+                {
+                    pair.Value = ReadBytes(name, isBase64: true);
+                }
+                else
+                {
+                    json.SkipValue();
+                }
+            }
+
+            Require(_pairFields.Count == 3 && !pair.Key.IsEmpty, Problem);
+            file.Add(pair, line);
+        }
+
+        // An empty array is too little evidence of an export, and with --delete it would erase the prefix.
+        Require(file.Count > 0, Problem);
+    }
+
     private KeyValue ReadPair(bool isResponse)
     {
         var pair = new KeyValue();
@@ -166,7 +210,7 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
                     Require(json.Next() is JsonTokenType.Number or JsonTokenType.String, "\"lease\" must be a number");
                     pair.Lease = json.Text == "0" ? 0 : UndoStep.ForeignLease;
                     break;
-                case "create_revision" or "mod_revision" or "version" when isResponse:
+                case "create_revision" or "createRevision" or "mod_revision" or "modRevision" or "version" when isResponse:
                     json.SkipValue();
                     break;
                 default:
