@@ -5,7 +5,7 @@ namespace Quorate.CommandLine;
 /// <summary>Parses a list in a single argument. It is a CSV record: double quotes protect commas (spec 07 §1).</summary>
 internal static class CommaSeparated
 {
-    /// <summary>Splits the text at the commas outside double quotes, and returns the values.</summary>
+    /// <summary>Splits the text at the commas outside double quotes, and trims the values that have none.</summary>
     /// <param name="fault">The error message in the wording of Go's tools; null if the list is valid.</param>
     public static IReadOnlyList<string> Parse(string text, out string? fault)
     {
@@ -31,7 +31,7 @@ internal static class CommaSeparated
         index = comma < 0 ? text.Length : comma;
         int quote = text.IndexOf('"', start, index - start);
         error = quote < 0 ? null : $"parse error on line 1, column {quote + 1}: bare \" in non-quoted field";
-        return text[start..index];
+        return text[start..index].Trim();
     }
 
     private static string Quoted(string text, ref int index, out string? error)

@@ -18,7 +18,8 @@ internal sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<
     /// </summary>
     public static IReadOnlyList<(string Name, IReadOnlyList<string> PeerUrls)> Parse(string text)
     {
-        (string Name, string Url)[] pairs = [.. text.Split(',').Where(pair => pair.Length > 0).Select(pair => pair.Split('=', 2))
+        (string Name, string Url)[] pairs = [.. text
+            .Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Select(pair => pair.Split('=', 2))
             .Select(parts => (parts[0], parts.Length == 1 ? "" : EtcdUrl.Normalize(parts[1])))];
         string? fault = pairs.Select(pair => EtcdUrl.GetValidationError(pair.Url)).FirstOrDefault(each => each is not null);
         return fault is not null ? throw new OptionsException(fault) : [.. pairs.GroupBy(pair => pair.Name, pair => pair.Url)

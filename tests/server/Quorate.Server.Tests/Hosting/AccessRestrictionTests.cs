@@ -16,6 +16,19 @@ public sealed class AccessRestrictionTests : IDisposable
     public void Dispose() => File.Delete(_file);
 
     [Fact]
+    public void The_items_of_a_list_are_trimmed_and_an_empty_list_counts_as_absent()
+    {
+        EtcdOptions options = Start($$"""
+            {{Peers}}: {trusted-ca-file: ca, allowed-cn: "a, b"}
+            log-outputs: []
+            """);
+
+        Assert.Equal(["a", "b"], options.Security.PeerCertAllowedCn.Value);
+        Assert.Equal(["a", "b"],
+            Quorate.Replication.Starting.InitialCluster.Parse("a=http://a:1, b=http://b:1, ").Select(member => member.Name));
+    }
+
+    [Fact]
     public void A_file_can_name_the_revocation_lists()
     {
         var tls = new TlsSettingsFactory(Start($$"""

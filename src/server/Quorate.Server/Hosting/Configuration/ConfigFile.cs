@@ -205,7 +205,8 @@ internal sealed class ConfigFile
     private string? ReadValue(FlagDefinition flag, string key, YamlValue value, int line)
     {
         string text = TextOf(flag, key, value, line);
-        if (text.Length == 0 && (flag.Kind is FlagKind.Urls or FlagKind.Endpoints || Is(flag, s_flags.Security.Cors)))
+        if (value is YamlValue.Sequence { Items.Count: 0 }
+            || (text.Length == 0 && (flag.Kind is FlagKind.Urls or FlagKind.Endpoints || Is(flag, s_flags.Security.Cors))))
         {
             return null;
         }

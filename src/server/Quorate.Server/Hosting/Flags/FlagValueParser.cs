@@ -46,9 +46,10 @@ internal static class FlagValueParser
     public static IReadOnlyList<EtcdUrl> ToUrls(string text, string defaultValue) =>
         EtcdUrl.ParseList(text.Length > 0 ? text : defaultValue);
 
-    /// <summary>Splits a text at commas, removes duplicates and empty items, and sorts the rest.</summary>
+    /// <summary>Splits a text at commas, trims the items, removes duplicates and empty ones, and sorts the rest.</summary>
     public static IReadOnlyList<string> ToList(string text) =>
-        [.. text.Split(',', StringSplitOptions.RemoveEmptyEntries).Distinct().Order(StringComparer.Ordinal)];
+        [.. text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Distinct()
+            .Order(StringComparer.Ordinal)];
 
     private static string? GetInt64Error(string text)
     {
