@@ -18,6 +18,20 @@ tests:
       - {expr: &firing 'count by (alertname, severity) (ALERTS{alertstate="firing"})', eval_time: 75m, exp_samples: []}
       - {expr: *firing, eval_time: 90m, exp_samples: []}
 
+  - name: of several clusters under one job, two are wholly down
+    interval: 1m
+    input_series:
+      - {series: 'up{job="etcd", cluster="a", instance="m1"}', values: 1x10}
+      - {series: 'up{job="etcd", cluster="b", instance="m1"}', values: 0x10}
+      - {series: 'up{job="etcd", cluster="a", namespace="other", instance="m1"}', values: 0x10}
+      - {series: 'up{job="etcd-backup", instance="b"}', values: 1x10}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="EtcdMemberDown", severity="warning"}', value: 2}
+          - {labels: '{alertname="EtcdAllMembersDown", severity="critical"}', value: 2}
+
   - name: members fail one after the other
     interval: 1m
     input_series:

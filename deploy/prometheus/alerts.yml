@@ -1,4 +1,5 @@
 # Alerts for a cluster whose members are scraped at /metrics with the job "etcd".   promtool check rules alerts.yml
+# Several clusters under that job need different values of the label "cluster" or "namespace".
 # Critical means that users are hurt, or soon will be.
 groups:
   - name: etcd
@@ -15,43 +16,43 @@ groups:
       # The other critical alerts need a member that responds. A spare is none.
       - alert: EtcdAllMembersDown
         expr: >-
-          max by (job) (0 * quorate_spare{job="etcd"} or on (job, instance) up{job="etcd"}) == 0
+          max by (job, namespace, cluster) (0 * quorate_spare{job="etcd"} or on (job, namespace, cluster, instance) up{job="etcd"}) == 0
           or absent(up{job="etcd"})
         for: 1m
         labels: {severity: critical}
         annotations:
           runbook: docs/operations/runbooks/member-down.md
-          summary: 'No member of etcd cluster {{ $labels.job }} responds'
+          summary: 'No member of etcd cluster {{ or $labels.cluster $labels.job }} responds'
           description: 'All members are down, or Prometheus does not find or reach them. Look at their services and their logs.'
 
       - alert: EtcdCannotLoseMember
-        expr: max by (job) (quorate_cluster_failure_tolerance{job="etcd"}) == 0 and max by (job) (quorate_cluster_voters{job="etcd"}) > 1
+        expr: max by (job, namespace, cluster) (quorate_cluster_failure_tolerance{job="etcd"}) == 0 and max by (job, namespace, cluster) (quorate_cluster_voters{job="etcd"}) > 1
         for: 3m
         labels: {severity: warning}
         annotations:
           runbook: docs/operations/runbooks/member-down.md
-          summary: 'The members of etcd cluster {{ $labels.job }} say that it cannot lose another one'
+          summary: 'The members of etcd cluster {{ or $labels.cluster $labels.job }} say that it cannot lose another one'
           description: 'They count the voters that they are connected to, scraped or not. "etcdctl member status" says what to do.'
 
       - alert: EtcdMembersNeedAttention
-        expr: max by (job, kind) (quorate_cluster_concerns{job="etcd", kind=~"member_down|never_started|other_cluster|even_voters|member_stalled|not_compacted|peer_unreachable|settings_differ|cannot_rejoin|join_waits|directory_replaced|certificate_expiring|tls_file_invalid|secret_rotation|unprotected|slow_disk|slow_link|quotas_differ|replacement_pending|zone_critical|log_stalled|other"}) > 0
+        expr: max by (job, namespace, cluster, kind) (quorate_cluster_concerns{job="etcd", kind=~"member_down|never_started|other_cluster|even_voters|member_stalled|not_compacted|peer_unreachable|settings_differ|cannot_rejoin|join_waits|directory_replaced|certificate_expiring|tls_file_invalid|secret_rotation|unprotected|slow_disk|slow_link|quotas_differ|replacement_pending|zone_critical|log_stalled|other"}) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           runbook: docs/operations/runbooks/needs-attention.md
-          summary: 'etcd cluster {{ $labels.job }} needs attention: {{ $labels.kind }}'
+          summary: 'etcd cluster {{ or $labels.cluster $labels.job }} needs attention: {{ $labels.kind }}'
           description: '"etcdctl member status" names the member and the command.'
 
       # A host that joins at once is a spare only for a moment, and does not count.
       - alert: EtcdLastSpareGone
         expr: >-
-          max by (job) (quorate_cluster_spares{job="etcd"}) == 0
-          and max by (job) (max_over_time(min_over_time(quorate_cluster_spares{job="etcd"}[15m])[1d:5m])) > 0
+          max by (job, namespace, cluster) (quorate_cluster_spares{job="etcd"}) == 0
+          and max by (job, namespace, cluster) (max_over_time(min_over_time(quorate_cluster_spares{job="etcd"}[15m])[1d:5m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           runbook: docs/operations/runbooks/needs-attention.md
-          summary: 'etcd cluster {{ $labels.job }} has no spare left'
+          summary: 'etcd cluster {{ or $labels.cluster $labels.job }} has no spare left'
           description: 'No dead voter is replaced until another host starts. "etcdctl member status" shows the latest changes.'
 
       # Certificates that a member renews by itself have no warning period.
@@ -67,12 +68,12 @@ groups:
           description: '"etcdctl member status" names the file, and says how to renew it.'
 
       - alert: EtcdCertificateUnusable
-        expr: max by (job, kind) (quorate_cluster_concerns{job="etcd", kind=~"certificate_expired|secret_mismatch"}) > 0
+        expr: max by (job, namespace, cluster, kind) (quorate_cluster_concerns{job="etcd", kind=~"certificate_expired|secret_mismatch"}) > 0
         for: 3m
         labels: {severity: critical}
         annotations:
           runbook: docs/operations/runbooks/expiring-certificate.md
-          summary: 'New TLS connections fail in etcd cluster {{ $labels.job }}: {{ $labels.kind }}'
+          summary: 'New TLS connections fail in etcd cluster {{ or $labels.cluster $labels.job }}: {{ $labels.kind }}'
           description: 'Open connections still work, so replace the certificate or the secret before you restart anything.'
 
       - alert: EtcdNoLeader
@@ -86,12 +87,12 @@ groups:
 
       # The elections of a cluster that cannot write interrupt the concern.
       - alert: EtcdNoProgress
-        expr: max by (job) (avg_over_time(quorate_cluster_concerns{job="etcd", kind="no_progress"}[2m])) > 0.4
+        expr: max by (job, namespace, cluster) (avg_over_time(quorate_cluster_concerns{job="etcd", kind="no_progress"}[2m])) > 0.4
         for: 1m
         labels: {severity: critical}
         annotations:
           runbook: docs/operations/runbooks/slow-writes.md
-          summary: 'etcd cluster {{ $labels.job }} has a leader, but completes no writes'
+          summary: 'etcd cluster {{ or $labels.cluster $labels.job }} has a leader, but completes no writes'
           description: '"etcdctl member status" names the stalled members. Look at their disks and the network between them.'
 
       # A blocked log hurts users too, because the member fails its readiness probe.
@@ -122,11 +123,11 @@ groups:
           description: 'It serves no clients. Its log says since which revision. Stop it, keep a copy of its data directory, and run etcdctl member replace.'
 
       - alert: EtcdEntrySkipped
-        expr: max by (job) (quorate_cluster_concerns{job="etcd", kind="entry_skipped"}) > 0
+        expr: max by (job, namespace, cluster) (quorate_cluster_concerns{job="etcd", kind="entry_skipped"}) > 0
         labels: {severity: critical}
         annotations:
           runbook: docs/operations/runbooks/diverged-member.md
-          summary: 'A member of etcd cluster {{ $labels.job }} has skipped a log entry that it cannot read'
+          summary: 'A member of etcd cluster {{ or $labels.cluster $labels.job }} has skipped a log entry that it cannot read'
           description: 'It may lack a write. "etcdctl member status" names the member.'
 
       - alert: EtcdMembersDiffer
@@ -165,7 +166,7 @@ groups:
           description: 'At 5000 it refuses writes.'
 
       - alert: EtcdDiskSyncSlow
-        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd"}[5m]))) > 0.5
+        expr: histogram_quantile(0.99, sum by (job, namespace, cluster, instance, le) (rate(etcd_disk_wal_fsync_duration_seconds_bucket{job="etcd"}[5m]))) > 0.5
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -174,7 +175,7 @@ groups:
           description: 'Every write waits for it. Give the log a disk of its own (--wal-dir), or a faster one.'
 
       - alert: EtcdDatabaseCommitSlow
-        expr: histogram_quantile(0.99, sum by (job, instance, le) (rate(etcd_disk_backend_commit_duration_seconds_bucket{job="etcd"}[5m]))) > 0.25
+        expr: histogram_quantile(0.99, sum by (job, namespace, cluster, instance, le) (rate(etcd_disk_backend_commit_duration_seconds_bucket{job="etcd"}[5m]))) > 0.25
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -184,9 +185,9 @@ groups:
       # No write waits for a learner, and a replica may be far away.
       - alert: EtcdPeerSlow
         expr: >-
-          histogram_quantile(0.99, sum by (job, instance, To, le) (rate(etcd_network_peer_round_trip_time_seconds_bucket{job="etcd"}[5m]))) > 0.15
-          unless on (job, instance) etcd_server_is_learner{job="etcd"} == 1
-          unless on (job, To) label_replace(etcd_server_id{job="etcd"} and on (job, instance) etcd_server_is_learner{job="etcd"} == 1, "To", "$1", "server_id", "(.+)")
+          histogram_quantile(0.99, sum by (job, namespace, cluster, instance, To, le) (rate(etcd_network_peer_round_trip_time_seconds_bucket{job="etcd"}[5m]))) > 0.15
+          unless on (job, namespace, cluster, instance) etcd_server_is_learner{job="etcd"} == 1
+          unless on (job, namespace, cluster, To) label_replace(etcd_server_id{job="etcd"} and on (job, namespace, cluster, instance) etcd_server_is_learner{job="etcd"} == 1, "To", "$1", "server_id", "(.+)")
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -212,12 +213,12 @@ groups:
           description: 'Writes stop at the quota. Compact the revision history now, or raise --quota-backend-bytes on all members.'
 
       - alert: EtcdAlarmActive
-        expr: max by (job) (quorate_cluster_concerns{job="etcd", kind="alarm"}) > 0
+        expr: max by (job, namespace, cluster) (quorate_cluster_concerns{job="etcd", kind="alarm"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           runbook: docs/operations/runbooks/full-database.md
-          summary: 'etcd cluster {{ $labels.job }} refuses writes because of an alarm'
+          summary: 'etcd cluster {{ or $labels.cluster $labels.job }} refuses writes because of an alarm'
           description: '"etcdctl member status" names the alarm and the remedy: NOSPACE for a full database or disk, or CORRUPT.'
 
       - alert: EtcdAuditRecordsLost
@@ -260,12 +261,12 @@ groups:
           description: 'Calls wait, and new streams may soon be refused. Give the member more memory, or raise --memory-bytes.'
 
       - alert: EtcdMemoryFilling
-        expr: min by (job) (quorate_memory_headroom_bytes{job="etcd"} / quorate_memory_data_limit_bytes{job="etcd"}) < 0.2
+        expr: min by (job, namespace, cluster) (quorate_memory_headroom_bytes{job="etcd"} / quorate_memory_data_limit_bytes{job="etcd"}) < 0.2
         for: 2m
         labels: {severity: warning}
         annotations:
           runbook: docs/operations/runbooks/full-memory.md
-          summary: 'A member of etcd cluster {{ $labels.job }} has little memory left for keys and leases'
+          summary: 'A member of etcd cluster {{ or $labels.cluster $labels.job }} has little memory left for keys and leases'
           description: 'When none is left, it stops, or writes are refused. Compact, delete keys, or give it more memory.'
 
       - alert: EtcdDiskLow
@@ -279,8 +280,8 @@ groups:
 
       - alert: EtcdRequestsFail
         expr: >-
-          sum by (job, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total{job="etcd", grpc_code=~"Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))
-          / sum by (job, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total{job="etcd"}[5m])) > 0.05
+          sum by (job, namespace, cluster, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total{job="etcd", grpc_code=~"Unknown|FailedPrecondition|ResourceExhausted|Internal|Unavailable|DataLoss|DeadlineExceeded"}[5m]))
+          / sum by (job, namespace, cluster, instance, grpc_service, grpc_method) (rate(grpc_server_handled_total{job="etcd"}[5m])) > 0.05
         for: 10m
         labels: {severity: warning}
         annotations:
