@@ -35,7 +35,6 @@ done < <(
 )
 [ -z "$(git status --porcelain)" ] || echo "release.sh: this has changes that are not in commit ${head:0:10}" >&2
 sdk=$(dotnet --version)
-grep -qF "\"$sdk\"" .ci/sdk/global.json || echo "release.sh: the SDK $sdk is not the tested one of .ci/sdk/global.json" >&2
 
 own=linux-$(uname -m | sed -e s/x86_64/x64/ -e s/aarch64/arm64/)
 declare -A executables=()

@@ -1,13 +1,5 @@
 version: 2
 updates:
-  # The SDK of releases. The global.json at the root stays as it is, so that any .NET 10 SDK builds the checkout.
-  - package-ecosystem: dotnet-sdk
-    directory: /.ci/sdk
-    schedule: { interval: weekly }
-    ignore:
-      - dependency-name: "*"
-        update-types: ["version-update:semver-major"]
-
   - package-ecosystem: nuget
     directory: /
     schedule: { interval: monthly }

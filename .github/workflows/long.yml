@@ -64,7 +64,7 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-dotnet@v5
         with:
-          global-json-file: .ci/sdk/global.json
+          dotnet-version: 10.0.x
       - uses: actions/setup-node@v5
         with:
           node-version: 20.20.2

@@ -44,7 +44,7 @@ jobs:
       - id: sdk
         uses: actions/setup-dotnet@v5
         with:
-          global-json-file: .ci/sdk/global.json
+          dotnet-version: 10.0.x
       - run: git checkout --detach "refs/tags/$TAG"
       - run: ./release.sh "${TAG#v}"
       - name: Test the executables that are published
