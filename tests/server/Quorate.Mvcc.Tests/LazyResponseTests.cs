@@ -92,6 +92,28 @@ public sealed class LazyResponseTests : IDisposable
     }
 
     [Fact]
+    public async Task A_sort_by_value_fits_into_the_memory_budget_whenever_another_sort_does()
+    {
+        Assert.Equal(await MostKeysAsync(RangeRequest.Types.SortTarget.Mod),
+            await MostKeysAsync(RangeRequest.Types.SortTarget.Value));
+
+        async Task<int> MostKeysAsync(RangeRequest.Types.SortTarget target)
+        {
+            for (int keys = 50; ; keys += 50)
+            {
+                Assert.InRange(keys, 0, Keys);
+                RangeRequest sorted = All;
+                (sorted.RangeEnd, sorted.SortTarget) = (TestStore.Bytes($"k{keys:d4}"), target);
+                using LazyResponse response = _store.Keyspace.BeginRange(sorted);
+                if (await Record.ExceptionAsync(() => PlanAsync(response)) is EtcdException)
+                {
+                    return keys;
+                }
+            }
+        }
+    }
+
+    [Fact]
     public async Task A_write_whose_response_exceeds_the_memory_budget_returns_an_error_saying_that_the_write_was_applied()
     {
         Assert.True(_accounts.Of("a").Reserve(evict: null).TryAdd(_accounts.Budget.Limit / 5 * 4));

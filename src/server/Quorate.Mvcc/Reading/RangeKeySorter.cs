@@ -45,6 +45,16 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
 
     public int Count => _heap.Count;
 
+    /// <summary>Charges memory that the sort needs. If none is to spare, it first gives up its cache.</summary>
+    public void Charge(long bytes)
+    {
+        if (_values is null || !_read.TryChargeSpare(bytes))
+        {
+            _values?.Shrink();
+            _read.Charge(bytes);
+        }
+    }
+
     /// <summary>Adds the next key of the range. Returns the work done, in units of one visited key.</summary>
     public int Add(in FoundKey key, Revision revision)
     {
@@ -58,7 +68,7 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
 
         if (_heap.Count % PlacesPerCharge == PlacesPerCharge - 1)
         {
-            _read.Charge(PlacesPerCharge * PlaceSize);
+            Charge(PlacesPerCharge * PlaceSize);
         }
 
         _heap.Enqueue(true, candidate);
@@ -76,6 +86,11 @@ internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
 
         _heap.TryDequeue(out _, out Candidate last);
         place = (last.Holder, last.Index);
+        if (_heap.Count == 0)
+        {
+            _values?.Shrink();
+        }
+
         return TakeWork();
     }
 

@@ -91,7 +91,7 @@ internal sealed class RangeScan(MovableReadHold read, RangeRequest request, Read
             yield break;
         }
 
-        read.Charge((long)ranking.Count * Unsafe.SizeOf<(object, int)>());
+        ranking.Charge((long)ranking.Count * Unsafe.SizeOf<(object, int)>());
         var sorted = new (object, int)[ranking.Count];
         for (int place = sorted.Length - 1; place >= 0; place--)
         {

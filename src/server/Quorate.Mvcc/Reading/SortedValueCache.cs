@@ -32,6 +32,16 @@ internal sealed class SortedValueCache
         }
     }
 
+    /// <summary>Gives the memory back.</summary>
+    public void Shrink()
+    {
+        if (_places.Length > FirstSize)
+        {
+            _read.Charge(-(long)(_places.Length - FirstSize) * Unsafe.SizeOf<Place>());
+            _places = new Place[FirstSize];
+        }
+    }
+
     /// <param name="number">The key's position in the range.</param>
     public bool TryGet(int number, out ReadOnlySpan<byte> value)
     {
