@@ -3,8 +3,8 @@ using DnsClient;
 namespace Quorate.Protocol.Transport.NameResolution;
 
 /// <summary>
-/// Asks name servers in order, as the system's resolver does. The DNS library would start with any of them, and go on after an
-/// answer that a name does not exist. A server that fails goes to the end for this object's later queries.
+/// Queries name servers in their configured order, as the system's resolver does. The DNS library would pick one at random, and
+/// query the next even after NXDOMAIN. A server that fails is queried last in this object's later lookups.
 /// </summary>
 internal sealed class OrderedNameServers(ILookupClient lookup)
 {
