@@ -34,9 +34,9 @@ internal static class AccessedKeyExtractor
             InternalRaftRequest entry => Of(entry.Put ?? entry.Txn ?? entry.DeleteRange ?? (object?)entry.LeaseRevoke, result),
             LeaseRevokeRequest when response is LeaseRevokeResponse revoked => OfLease(revoked.DeletedKeys, isDeleted: true),
             WatchCreateRequest watch => [new RecordedKeyAccess(Action.Read, watch.Key, watch.RangeEnd)],
-            LockRequest take => [One(Action.Put, take.Name)],
+            LockRequest take => OfQueue(take.Name, (response as LockResponse)?.Key),
             UnlockRequest release => [One(Action.Delete, release.Key)],
-            CampaignRequest campaign => [One(Action.Put, campaign.Name)],
+            CampaignRequest campaign => OfQueue(campaign.Name, (response as CampaignResponse)?.Leader?.Key),
             LeaderRequest leader => [One(Action.Read, leader.Name)],
             _ => [],
         };
@@ -63,6 +63,10 @@ internal static class AccessedKeyExtractor
             },
         ];
     }
+
+    /// <summary>Lists the name of a lock or an election, and the key that the caller has got in it, if any.</summary>
+    private static RecordedKeyAccess[] OfQueue(ByteString name, ByteString? key) =>
+        key is null ? [One(Action.Put, name)] : [One(Action.Put, name), One(Action.Put, key)];
 
     private static RecordedKeyAccess One(Action action, ByteString key) => new(action, key, ByteString.Empty);
 

@@ -70,6 +70,7 @@ internal sealed class RecentCalls(TimeProvider time)
 
         DateTime now = time.GetUtcNow().UtcDateTime;
         RecordedKeyAccess wanted = new RecordedKeyAccess(default, request.Key, request.RangeEnd).Truncate();
+        bool isAboutChanges = request.Kinds.Count > 0 && request.Kinds.All(kind => kind is Kind.Write or Kind.Delete);
         int limit = request.Limit > 0 ? (int)Math.Min(request.Limit, MaxLimit) : DefaultLimit;
         Entry[] found = [.. copies.SelectMany(Newest).DistinctBy(each => each.Number).OrderBy(each => each.Number)];
         response.More = found.Length > limit;
@@ -89,8 +90,14 @@ internal sealed class RecentCalls(TimeProvider time)
         // the permission to read its keys.
         RecordedKeyAccess[] VisibleKeys(FinishedCall call) => reader is not null && call.EndsLease ? [] : call.Keys;
 
-        bool IsWanted(RecordedKeyAccess access) => wanted.Key.IsEmpty
-            || (wanted.Overlaps(access) && (request.Kinds is not [Kind.Delete] || access.Action == Action.Delete));
+        // A transaction is a write or a deletion only for the keys that it changes. Those who wait for a lock, for example, write
+        // their own key and read that of the holder.
+        bool IsWanted(RecordedKeyAccess access) => wanted.Key.IsEmpty || (wanted.Overlaps(access) && access.Action switch
+        {
+            Action.Read => !isAboutChanges,
+            Action.Put => request.Kinds is not [Kind.Delete],
+            _ => true,
+        });
 
         bool Matches(FinishedCall call) => (reader is null || call.Caller.User == reader)
             && (request.User.Length == 0 || call.Caller.User == request.User)

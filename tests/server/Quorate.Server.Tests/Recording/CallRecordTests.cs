@@ -53,6 +53,19 @@ public sealed class CallRecordTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task The_writes_of_a_locks_key_are_those_of_its_holder_and_not_of_those_who_read_it()
+    {
+        await new Lease.LeaseClient(_server.Channel).LeaseGrantAsync(new LeaseGrantRequest { ID = 7, TTL = 600 });
+        await new Protocol.Locks.Lock.LockClient(_server.Channel).LockAsync(new() { Name = Bytes("job"), Lease = 7 });
+        RequestOp own = new() { RequestPut = new() { Key = Bytes("job/8") } };
+        RequestOp holder = new() { RequestRange = new() { Key = Bytes("job/"), RangeEnd = Bytes("job0") } };
+        await _server.Keys.TxnAsync(new TxnRequest { Success = { own, holder } });
+        WaitFor(new CallListRequest { Key = Bytes("job/7") }, 2);
+        var changes = new CallListRequest { Key = Bytes("job/7"), Kinds = { Kind.Write, Kind.Delete } };
+        Assert.Equal("Lock", Client.CallList(changes).Records.Single().Method);
+    }
+
+    [Fact]
     public async Task The_last_key_of_a_large_expired_lease_is_found()
     {
         var clock = new Microsoft.Extensions.Time.Testing.FakeTimeProvider();
