@@ -9,5 +9,9 @@ internal static class ExitCodes
     public const int InvalidInput = 3;
     public const int BadFeature = 4;
     public const int Interrupted = 5;
+
+    /// <summary>The code of "import --dry-run --exit-code" for a cluster that differs from the file.</summary>
+    public const int Differs = 6;
+
     public const int BadArguments = 128;
 }

@@ -2,6 +2,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Grpc.Core;
+using Quorate.Admin.Undo;
 using Quorate.Client.Connections;
 
 namespace Quorate.WebConsole;
@@ -18,7 +19,7 @@ internal static class ConsoleErrors
     /// program that serves the console.
     /// </summary>
     public static bool IsForPage(Exception error) =>
-        error is EtcdException or RpcException or ArgumentException or FormatException or JsonException;
+        error is EtcdException or RpcException or PlanStoppedException or ArgumentException or FormatException or JsonException;
 
     public static byte[] ToLine(Exception error)
     {

@@ -36,9 +36,13 @@ internal static class ConsoleRoutes
         ["members/replace"] = new(MemberRoutes.ReplaceAsync, Writes: true),
         ["top"] = new(CallReportRoutes.TopAsync, new LargeRequestLimiter(MaxReports)),
         ["calls"] = new(CallReportRoutes.ListAsync, new LargeRequestLimiter(MaxReports)),
+        ["limits"] = new(LimitRoute.ListAsync),
         ["export"] = new(ExportRoute.ExportAsync, new LargeRequestLimiter(1)),
         ["undo/plan"] = new(UndoRoutes.PlanAsync, s_plans),
         ["undo/write"] = new(UndoRoutes.WriteAsync, s_plans, Writes: true, caller => caller.MaxMessageBytes),
+        ["undo/check"] = new(UndoRoutes.CheckAsync, s_plans, Writes: true, caller => caller.MaxMessageBytes),
+        ["move/plan"] = new(MoveRoutes.PlanAsync, s_plans, Writes: true),
+        ["move/write"] = new(MoveRoutes.WriteAsync, s_plans, Writes: true),
         ["import/plan"] = new(ImportRoute.PlanAsync, s_plans, Writes: true, _ => ImportRoute.MaxFileBytes),
     };
 
@@ -96,6 +100,13 @@ internal static class ConsoleRoutes
         int limit = int.CreateSaturating(MaxRequestBytes + base64Bytes);
         using JsonDocument body = RequestJson.Parse(await ReadAsync(input, limit, cancellation));
         JsonObject result = await RunAsync(route, caller, body.RootElement, output, cancellation);
+        if (caller.Client.Connection.HasRefusedToken
+            || caller is { Group: CallerPrivilegeLevel.Strangers, Client.Options.Token: not null })
+        {
+            // Some member has not accepted the page's token, so the result lacks its part. Only the page can log in again.
+            result["isTokenRefused"] = true;
+        }
+
         await output.WriteAsync(ToLine("result", result), cancellation);
     }
 

@@ -59,13 +59,11 @@ internal sealed class MemberRelayRoute(ConsoleCall call, JsonTranscodedGrpcMetho
             }
             catch (RpcException error) when (ClusterConnection.IsStale(error.Status.Detail))
             {
-                // A member that has started from a snapshot does not know tokens that were issued before. Retry once if the
-                // client can get a new token. If not, report an error that does not make the page ask for a login, because the
-                // token still works where the console is served.
+                // A token expires at each member by itself, and a member that has started from a snapshot does not know earlier
+                // ones. Retry once if the client can get a new token. If not, the page can.
                 if (!isFirst || !client.ForgetToken(token))
                 {
-                    throw new EtcdException(StatusCode.FailedPrecondition,
-                        $"{target.Name} does not know this login, which may be older than its start; log in again");
+                    throw;
                 }
             }
         }

@@ -47,20 +47,27 @@ internal static class MemberRoutes
         return new JsonObject { ["command"] = HealthVerdictJson.Texts(newcomer.JoinCommand(urls)) };
     }
 
-    /// <summary>Adds a member, and returns a command line for it that Go etcd accepts too.</summary>
+    /// <summary>Adds a member unless it waits to be started already, and returns a command that Go etcd accepts too.</summary>
     public static async Task<JsonObject> AddAsync(ConsoleCall call)
     {
-        MemberStartCommand newcomer = await ReadNewcomerAsync(call, Sort((await ReadMembersAsync(call)).Members));
+        MemberInfo[] members = Sort((await ReadMembersAsync(call)).Members);
+        MemberStartCommand newcomer = await ReadNewcomerAsync(call, members);
         if (newcomer.PeerUrl.Length == 0)
         {
             throw new ArgumentException("Without --join, the cluster needs the peer URL first.");
         }
 
+        MemberAddition addition = Array.Find(members, member => member.PeerUrls.Contains(newcomer.PeerUrl)) is { } waiting
+            ? new(waiting, members) : await AddAsync(call, newcomer);
+        return new JsonObject { ["command"] = HealthVerdictJson.Texts(newcomer.StartCommand(addition)) };
+    }
+
+    private static async Task<MemberAddition> AddAsync(ConsoleCall call, MemberStartCommand newcomer)
+    {
         var request = new MemberAddRequest { PeerURLs = { newcomer.PeerUrl }, IsLearner = newcomer.IsLearner };
         MemberAddResponse added = await call.Client.CallAsync((calls, options) =>
             new Cluster.ClusterClient(calls).MemberAddAsync(request, options), isRead: false, call.Cancellation);
-        var addition = new MemberAddition(MemberInfo.Of(added.Member), Sort(added.Members));
-        return new JsonObject { ["command"] = HealthVerdictJson.Texts(newcomer.StartCommand(addition)) };
+        return new MemberAddition(MemberInfo.Of(added.Member), Sort(added.Members));
     }
 
     public static async Task<JsonObject> ReplaceAsync(ConsoleCall call)

@@ -63,7 +63,7 @@ internal static class UndoJson
         }
     }
 
-    private static JsonObject? Of(KeyValue? pair) => pair is null ? null : new JsonObject
+    public static JsonObject? Of(KeyValue? pair) => pair is null ? null : new JsonObject
     {
         ["value"] = JsonValue.Create(pair.Value.Memory, s_base64),
         ["lease"] = pair.Lease.ToString(CultureInfo.InvariantCulture),

@@ -44,6 +44,14 @@ internal static class UndoRoutes
         }
     }
 
+    /// <summary>Fails if the key of one of the request's steps has changed. An import asks that before its first write.</summary>
+    public static async Task<JsonObject> CheckAsync(ConsoleCall call)
+    {
+        var live = new LivePrefixClient(call.Client, ByteString.Empty);
+        await new UndoWriter(live, newLeaseTtl: null, _ => { }).CheckAsync(UndoJson.ReadSteps(call.Body), call.Cancellation);
+        return [];
+    }
+
     /// <summary>
     /// Writes the steps of an undo or an import that the request contains. Their outcomes are sent as progress, so that the page
     /// learns what was written even if an error follows.
@@ -56,10 +64,10 @@ internal static class UndoRoutes
         // Only after a first response does the client repeat calls that fail during an election.
         await live.ReadHeadAsync(call.Cancellation);
         List<UndoStep> done = [];
-        var writer = new UndoWriter(live, newLeaseTtl: null, done.Add);
+        var writer = new UndoWriter(live, newLeaseTtl: null, done.Add) { IsStrict = call.Flag("isStrict") };
         try
         {
-            await writer.WriteAsync(steps, call.Cancellation);
+            await writer.WriteAsync(steps.ToAsyncEnumerable(), call.Cancellation);
             return [];
         }
         catch (EtcdException error) when (error.Kind is EtcdErrorKind.LimitExceeded or EtcdErrorKind.NoSpace)

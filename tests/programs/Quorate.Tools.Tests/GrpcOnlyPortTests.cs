@@ -40,9 +40,9 @@ public sealed class GrpcOnlyPortTests : IAsyncLifetime
         await using var root = new EtcdClient(_client.Options with { User = "root", Password = "secret" });
         root.Connection.Token = "expired.1";
 
-        byte[]? document = await new MemberHttpFetcher(root.Connection).GetAsync(path, default);
+        (_, byte[] document) = await new MemberHttpFetcher(root.Connection).GetAsync(path, default);
 
-        Assert.Contains(expected, Encoding.UTF8.GetString(document ?? []));
+        Assert.Contains(expected, Encoding.UTF8.GetString(document));
         Assert.Null(await GetAsync(path));
     }
 

@@ -130,7 +130,8 @@ public sealed class ListCommandTests : IAsyncLifetime
 
     private Task PutAsync(IEnumerable<string> keys) =>
         new UndoWriter(new LivePrefixClient(_client, ByteString.Empty), null, _ => { })
-            .WriteAsync(keys.Select(key => new UndoStep(UndoAction.Create, null, new KeyValue { Key = Bytes(key) })), default);
+            .WriteAsync(keys.Select(key => new UndoStep(UndoAction.Create, null, new KeyValue { Key = Bytes(key) }))
+                .ToAsyncEnumerable(), default);
 
     private string[] Words(string command) => [$"--endpoints={_client.Options.Endpoints[0]}", .. command.Split(' ')];
 

@@ -19,8 +19,8 @@ public sealed class LivePrefixClientTests
         await using EtcdTestCluster cluster = await EtcdTestCluster.StartAsync();
         EtcdClient client = cluster.Connect(options => options with { CallTimeout = TimeSpan.FromMinutes(1) });
         var writer = new UndoWriter(new LivePrefixClient(client, ByteString.Empty), null, _ => { });
-        await writer.WriteAsync(keys.Select(key => new UndoStep(UndoAction.Create, null, new KeyValue { Key = FromHex(key) })),
-            default);
+        await writer.WriteAsync(keys.Select(key => new UndoStep(UndoAction.Create, null, new KeyValue { Key = FromHex(key) }))
+            .ToAsyncEnumerable(), default);
 
         foreach (string prefix in (string[])["", "61", "61FF", "FF"])
         {

@@ -6,7 +6,7 @@ using Quorate.Tools.Undo;
 
 namespace Quorate.Tools.Tests;
 
-/// <summary>Runs "export", "import", "changes" and "undo" of etcdctl against a member with low limits.</summary>
+/// <summary>Runs the commands of etcdctl that work on a whole prefix against a member with low limits.</summary>
 [Collection("console")]
 public sealed class PrefixCommandTests : IAsyncLifetime
 {
@@ -194,27 +194,111 @@ public sealed class PrefixCommandTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Keys_that_change_before_the_confirmation_are_not_overwritten()
+    public async Task An_import_writes_nothing_if_a_key_changes_before_the_confirmation()
     {
         string path = Path.Combine(_folder, "f");
-        await File.WriteAllTextAsync(path, FileOf("1", "2"));
-        using var keyboard = new Keyboard(() => PutAsync("/p/a=theirs"));
+        await File.WriteAllTextAsync(path, FileOf("1", "2", "3", "4"));
+        using var keyboard = new Keyboard(() => PutAsync("/p/d=theirs"));
         var context = new PrefixCommandContext("etcdctl", ImportCommand.Flags(CtlFlags.Define()), [path],
             new CommandStreams(TextWriter.Null, TextWriter.Null, keyboard), () => Task.FromResult(Connect()));
         CommandException error = await Assert.ThrowsAsync<CommandException>(() => ImportCommand.RunAsync(context));
-        Assert.StartsWith("1 key of the plan had to be skipped", error.Message);
-        Assert.Equal("a=theirs b=2", await StateAsync());
+        Assert.Equal("nothing was written: somebody has changed \"/p/d\" meanwhile", error.Message);
+        Assert.Equal("d=theirs", await StateAsync());
+    }
+
+    [Theory]
+    [InlineData("put /p/a theirs", "1 key changed after revision 4", "a=theirs b=0 c=3 x=9")]
+    [InlineData("put /p/c theirs", "1 key changed after revision 4", "b=0 c=theirs x=9")]
+    [InlineData("put /p/new theirs", "1 key changed after revision 4", "b=0 c=3 new=theirs x=9")]
+    [InlineData("del /p/b", "a key of the file was deleted", "c=3 x=9")]
+    [InlineData("del /p/c", "a key of the file was deleted", "b=0 x=9")]
+    [InlineData("put /p/a 1", "Wrote 2 of 2", "a=1 b=2 c=3")]
+    [InlineData("del /p/x", "Wrote 2 of 2", "a=1 b=2 c=3")]
+    [InlineData("put /other 1", "Wrote 3 of 3", "a=1 b=2 c=3")]
+    public async Task A_reviewed_plan_outlives_a_compaction_and_is_written_wholly_or_not_at_all(string change, string message,
+        string state)
+    {
+        await PutAsync("/p/b=0", "/p/c=3", "/p/x=9");
+        string file = FileOf("1", "2", "3"), command = CommandsIn(await RunAsync("import - --delete --dry-run", file))[0];
+        await RunAllAsync(change, "put /other 2", "compaction 6 --physical");
+        Assert.Contains("file has changed", await RunAsync(command, FileOf("1"), code: 1));
+        Assert.Contains(message, await RunAsync(command, file, code: message.StartsWith('W') ? 0 : 1));
+        Assert.Equal(state, await StateAsync());
     }
 
     [Fact]
-    public async Task The_command_from_a_dry_run_skips_keys_that_have_changed_since()
+    public async Task A_plan_revision_without_a_digest_finds_a_deletion_in_the_history()
     {
-        await PutAsync("/p/b=0");
-        string file = FileOf("1", "2", "3"), plan = await RunAsync("import - --delete --dry-run", file);
-        await RunAllAsync("put /p/a theirs", "del /p/b", "put /p/new theirs");
-        Assert.Contains("file has changed", await RunAsync(CommandsIn(plan)[0], FileOf("1"), code: 1));
-        Assert.Contains("2 keys changed after revision 2", await RunAsync(CommandsIn(plan)[0], file, code: 1));
-        Assert.Equal("a=theirs c=3 new=theirs", await StateAsync());
+        await PutAsync("/p/a=0", "/p/b=0");
+        await RunAsync("del /p/b");
+        Assert.Contains("was deleted after revision 3",
+            await RunAsync("import - -y --plan-revision=3", FileOf("1", "2"), code: 1));
+        await RunAllAsync("put /other 1", "compaction 5");
+        Assert.Contains("revision 4 is compacted", await RunAsync("import - -y --plan-revision=4", FileOf("1", "2"), code: 1));
+        await RunAsync("import - -y --plan-revision=5", FileOf("1", "2"));
+        Assert.Equal("a=1 b=2", await StateAsync());
+    }
+
+    [Fact]
+    public async Task The_exit_code_of_a_dry_run_tells_whether_the_cluster_differs_from_the_file()
+    {
+        await RunAsync("import - --exit-code", FileOf("1"), code: 128);
+        string plan = await RunAsync("import - --dry-run --exit-code", FileOf("1"), code: 6);
+        await RunAsync(CommandsIn(plan)[0], FileOf("1"));
+        await RunAsync("import - --dry-run --exit-code", FileOf("1"));
+    }
+
+    [Fact]
+    public async Task A_plan_shows_every_changed_line_and_says_what_it_cuts()
+    {
+        string same = string.Concat(Enumerable.Range(0, 9).Select(number => $"line {number}\\n"));
+        await RunAsync("import - -y", FileOf($"level: debug\\n{same}host: live"));
+        Assert.Contains("""
+            update  "/p/a"  86 B -> 86 B
+                  - level: debug\n
+                  + level: error\n
+                    line 0\n
+                  ... 7 unchanged lines
+                    line 8\n
+                  - host: live
+                  + host: test
+            create  "/p/b"  "line 0\nline 1\nline 2\nline 3\nline 4\nline 5\nline 6\nline 7\nline"... (63 B)
+            Keys: 1 to create, 1 to update, 0 to delete, 0 to skip.
+            The values of 1 key are shown only in part.
+            """, await RunAsync("import - --dry-run", FileOf($"level: error\\n{same}host: test", same)));
+    }
+
+    [Fact]
+    public async Task A_rename_keeps_leases_and_a_copy_says_that_an_overwritten_key_loses_its_own()
+    {
+        string lease = await GrantAsync();
+        await RunAllAsync($"put /s/a 1 --lease={lease}", "put /s/b 2", "put /s/c 3", "put /one 4");
+        string output = await RunAsync("rename /s/ /p/ --prefix -y");
+        Assert.Matches("(?s)This is one transaction.*This takes several transactions.*Wrote 6 of 6 keys", output);
+        Assert.Equal(("a=1@ b=2 c=3", ""), (await StateAsync(), await RunAsync("get /s/ --prefix")));
+
+        string plan = await RunAsync("copy /one /p/a --dry-run");
+        Assert.Contains($"update  \"/p/a\"  \"1\" -> \"4\"  (lease {lease} -> no lease)", plan);
+        Assert.Contains("Overwritten keys that lose their lease: 1.", plan);
+        await RunAsync(CommandsIn(plan)[0]);
+        Assert.Equal("a=4 b=2 c=3", await StateAsync());
+        await RunAsync("put /p/a theirs");
+        Assert.Contains("nothing was written: somebody has changed", await RunAsync(CommandsIn(plan)[0], code: 1));
+    }
+
+    [Theory]
+    [InlineData("rename /p/a", 128, "takes the old name and the new one")]
+    [InlineData("rename /p/a ", 128, "Neither name may be empty")]
+    [InlineData("copy /p/ /q --prefix", 128, "Both must, or neither")]
+    [InlineData("rename /p/ /q/ -y", 1, "no key is named \"/p/\"")]
+    [InlineData("rename /p/ /p/old/ --prefix -y", 1, "would still begin with \"/p/\"")]
+    [InlineData("rename /p/a /p/b", 1, "--yes is required")]
+    [InlineData("rename /p/a /p/b -y --plan-revision=9", 1, "has no revision 9")]
+    public async Task A_copy_or_rename_that_cannot_be_right_writes_nothing(string line, int code, string reason)
+    {
+        await PutAsync("/p/a=1");
+        Assert.Contains(reason, await RunAsync(line, code: code));
+        Assert.Equal("a=1", await StateAsync());
     }
 
     [Fact]

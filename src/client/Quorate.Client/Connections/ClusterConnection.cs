@@ -211,8 +211,12 @@ internal class ClusterConnection : IAsyncDisposable
             }
         }
 
+        HasRefusedToken = Options.User is null;
         return Options.User is not null;
     }
+
+    /// <summary>Whether a member has refused the token, which this client cannot replace because it has no password.</summary>
+    public bool HasRefusedToken { get; private set; }
 
     /// <summary>Whether a member has refused a request because the token is missing, expired or outdated.</summary>
     /// <param name="error">The text of an error, or the reason for which a watch was cancelled.</param>

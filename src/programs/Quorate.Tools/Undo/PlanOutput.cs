@@ -5,7 +5,7 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Tools.Undo;
 
-/// <summary>Prints the plan of an undo or an import, and its result, as text or as JSON.</summary>
+/// <summary>Prints a plan, and its result, as text or as JSON.</summary>
 /// <param name="newLeaseTtl">The TTL of the new lease for keys that cannot keep their own; null if they get no lease.</param>
 internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool isJson, TimeSpan? newLeaseTtl)
 {
@@ -14,6 +14,7 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
     private long _replacedLeases;
     private long _lostLeases;
     private long _deletedWithLease;
+    private long _cutValues;
 
     public long Written { get; private set; }
 
@@ -23,7 +24,7 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
     /// </summary>
     public long Skipped { get; private set; }
 
-    private long Writes => Planned(UndoAction.Create) + Planned(UndoAction.Update) + Planned(UndoAction.Delete);
+    public long Writes => Planned(UndoAction.Create) + Planned(UndoAction.Update) + Planned(UndoAction.Delete);
 
     private long Skips => _planned.Sum() - Writes;
 
@@ -76,21 +77,32 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
                 json.WriteBoolean("leaseEnded", step.HasLeaseEnded);
             });
         }
+        else if (step is { Action: UndoAction.Update, Now.Value: var before, Then.Value: var after } && before != after
+            && (ValueText.IsCut(before) || ValueText.IsCut(after)) && ValueDiff.CanCompare(before, after))
+        {
+            terminal.Output.WriteLine($"update  {GoText.Quote(step.Key.Span)}  "
+                + $"{GoText.Size(before.Length)} -> {GoText.Size(after.Length)}{Leases(step)}");
+            foreach (string line in ValueDiff.Of(before, after))
+            {
+                terminal.Output.WriteLine($"      {line}");
+            }
+        }
         else
         {
+            _cutValues += step.Writes && (ValueText.IsCut(step.Now?.Value) || ValueText.IsCut(step.Then?.Value)) ? 1 : 0;
             terminal.Output.WriteLine(Line(step));
         }
     }
 
-    /// <param name="revisions">The JSON fields that identify the plan.</param>
-    public void EndPlan(params (string Name, long Value)[] revisions)
+    /// <param name="identify">Writes the JSON fields that identify the plan.</param>
+    public void EndPlan(Action<Utf8JsonWriter> identify)
     {
         if (isJson)
         {
             JsonLine.Write(terminal.Output, json =>
             {
                 json.WriteString("type", "plan");
-                Array.ForEach(revisions, each => json.WriteNumber(each.Name, each.Value));
+                identify(json);
                 json.WriteNumber("create", Planned(UndoAction.Create));
                 json.WriteNumber("update", Planned(UndoAction.Update));
                 json.WriteNumber("delete", Planned(UndoAction.Delete));
@@ -101,6 +113,15 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
         Say(Writes + Skips == 0 ? $"There is nothing to {kind.Command}."
             : $"Keys: {Planned(UndoAction.Create)} to create, {Planned(UndoAction.Update)} to update, "
                 + $"{Planned(UndoAction.Delete)} to delete, {Skips} to skip.");
+        if (_cutValues > 0)
+        {
+            Say($"The values of {Keys(_cutValues)} are shown only in part. --write-out json has them whole.");
+        }
+    }
+
+    /// <summary>Says what an undo or an import does with keys that have a lease.</summary>
+    public void ExplainLeases()
+    {
         (long Count, string Text)[] leases =
         [
             (_keptLeases, "written with the lease of that revision, and deleted when it ends"),
@@ -140,34 +161,35 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
         }
     }
 
-    /// <param name="before">The revision of the cluster before the first write.</param>
-    public void EndWriting(long before, UndoWriter writer, bool isFinished)
+    /// <param name="failure">What has ended the work early; null if it is finished.</param>
+    /// <param name="describe">Writes further JSON fields.</param>
+    public void EndWriting(Exception? failure, Action<Utf8JsonWriter>? describe = null)
     {
         if (isJson)
         {
             JsonLine.Write(terminal.Output, json =>
             {
                 json.WriteString("type", "result");
-                json.WriteBoolean("finished", isFinished);
+                json.WriteBoolean("finished", failure is null);
                 json.WriteNumber("written", Written);
                 json.WriteNumber("skipped", Skipped);
-                json.WriteNumber("revisionBefore", before);
-                json.WriteNumber("revisionAfter", Math.Max(before, writer.LastRevision));
-                json.WriteString("newLease", writer.NewLease == 0 ? null : GoText.LeaseId(writer.NewLease));
+                describe?.Invoke(json);
             });
         }
 
         Say($"Wrote {Written} of {Keys(Writes)}.");
-        if (!isFinished)
+        if (failure is not (null or PlanStoppedException))
         {
             Say("A transaction that got no response may have been written too. The first command above continues safely.");
         }
-
-        if (writer.NewLease != 0)
-        {
-            Say($"The new lease is {GoText.LeaseId(writer.NewLease)}. Its keys are deleted unless somebody renews it.");
-        }
     }
+
+    /// <summary>The error with which a command ends when its plan has stopped.</summary>
+    public CommandException Stopped(PlanStoppedException reason) => new(ExitCodes.Error, Written == 0
+        ? $"nothing was written: {reason.Message}" : $"{reason.Message}; a new plan shows what is left");
+
+    public static CommandException DoesNotFit(IEnumerable<string> obstacles) =>
+        new(ExitCodes.Error, string.Join('\n', obstacles.Prepend("the plan does not fit, and nothing was written.")));
 
     public static string Keys(long count) => count == 1 ? "1 key" : $"{count} keys";
 

@@ -8,22 +8,25 @@ namespace Quorate.Tools.Undo;
 /// Shows the plan of an undo or an import, which is its list of writes, checks that the cluster has room for it, asks for
 /// confirmation, and writes it.
 /// </summary>
-internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, LeasePolicy leases) : IDisposable
+internal sealed class PlanRunner : IDisposable
 {
-    public static readonly Flag<bool> DryRun = Flag.Boolean("dry-run",
-        "Change nothing; print the planned writes, and a command that applies them to the keys that have not changed since");
-    public static readonly Flag<bool> Yes = Flag.Boolean("yes",
-        "Perform the planned writes without asking for confirmation; required if there is no terminal", 'y');
+    private readonly PlanKind _kind;
+    private readonly LeasePolicy _leases;
+    private readonly SuggestedCommands _commands;
+    private readonly PlanApproval _approval;
+    private readonly PlanFile _plan;
 
-    private readonly SuggestedCommands _commands = new(context);
-    private readonly PlanFile _plan = context.Flags.Get(Yes) && context.Flags.Get(DryRun)
-        ? throw CommandException.BadArguments("give --yes or --dry-run, not both") : new();
+    public PlanRunner(PrefixCommandContext context, PlanKind kind, LeasePolicy leases)
+    {
+        (_kind, _leases, _commands) = (kind, leases, new(context));
+        Output = new(kind, context.Terminal, context.IsJson, leases.NewTtl);
+        _approval = new(context, Output);
+        _plan = new();
+    }
 
-    public PlanOutput Output { get; } = new(kind, context.Terminal, context.IsJson, leases.NewTtl);
+    public PlanOutput Output { get; }
 
-    public bool IsUnattended => context.Flags.Get(Yes);
-
-    private bool IsDryRun => context.Flags.Get(DryRun);
+    public bool IsUnattended => _approval.IsUnattended;
 
     /// <summary>
     /// Prints the steps of a plan, and saves those that change a key for <c>ApplyAsync</c>. It writes nothing to the cluster.
@@ -50,11 +53,12 @@ internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, Le
     /// The command line that writes the same steps, which is suggested after a dry run and for an interrupted run.
     /// </param>
     /// <exception cref="CommandException">The plan does not fit, was not confirmed, or was written only in part.</exception>
-    public async Task<int> ApplyAsync(LivePrefixClient live, string repeat, CancellationToken cancellation)
+    public async Task ApplyAsync(LivePrefixClient live, string repeat, CancellationToken cancellation)
     {
+        Output.ExplainLeases();
         if (_plan.Count == 0)
         {
-            return ExitCodes.Success;
+            return;
         }
 
         UndoCapacityCheck capacity = await UndoCapacityCheck.ReadAsync(live.Client, cancellation).ConfigureAwait(false);
@@ -65,11 +69,10 @@ internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, Le
 
         if (await capacity.FindObstaclesAsync(cancellation).ConfigureAwait(false) is [_, ..] obstacles)
         {
-            throw new CommandException(ExitCodes.Error, string.Join('\n',
-                ["the plan does not fit, and nothing was written.", .. obstacles, kind.SpaceAdvice]));
+            throw PlanOutput.DoesNotFit([.. obstacles, _kind.SpaceAdvice]);
         }
 
-        var writer = new UndoWriter(live, leases.NewTtl, Output.ShowDone);
+        var writer = new UndoWriter(live, _leases.NewTtl, Output.ShowDone) { IsStrict = _kind.IsStrict };
         if (!IsUnattended)
         {
             await CheckLargestAsync(writer, isPreview: true, cancellation).ConfigureAwait(false);
@@ -82,32 +85,36 @@ internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, Le
                     + $"{ValueText.Of(key)}. {KubernetesKeys.Advice}");
         }
 
-        if (IsDryRun || (!IsUnattended && context.Terminal.Keyboard is null))
+        if (!_approval.IsGiven(repeat))
         {
-            Output.Say($"This command writes the plan, and skips keys that are changed until then:\n{repeat}");
-            return IsDryRun ? ExitCodes.Success
-                : throw new CommandException(ExitCodes.Error, "nothing was written: without a terminal, --yes is required");
+            return;
         }
 
-        if (!IsUnattended && !Confirm(_plan.Count))
+        try
         {
-            throw new CommandException(ExitCodes.Error, "nothing was written");
+            if (_kind.IsStrict && !IsUnattended)
+            {
+                // The user may have taken any time to answer.
+                await writer.CheckAsync(_plan.Read(), cancellation).ConfigureAwait(false);
+            }
+
+            await WriteAsync(live, writer, repeat, cancellation).ConfigureAwait(false);
+        }
+        catch (PlanStoppedException error)
+        {
+            throw Output.Stopped(error);
         }
 
-        await WriteAsync(live, writer, repeat, cancellation).ConfigureAwait(false);
-        return Output.Skipped == 0 ? ExitCodes.Success : throw new CommandException(ExitCodes.Error,
-            $"{PlanOutput.Keys(Output.Skipped)} of the plan had to be skipped; a new plan shows what is left");
-    }
-
-    private bool Confirm(long count)
-    {
-        context.Terminal.Error.Write($"Write {PlanOutput.Keys(count)}? Type yes: ");
-        return context.Terminal.Keyboard!.ReadLine()?.Trim().ToUpperInvariant() is "YES" or "Y";
+        if (Output.Skipped > 0)
+        {
+            throw new CommandException(ExitCodes.Error,
+                $"{PlanOutput.Keys(Output.Skipped)} of the plan had to be skipped; a new plan shows what is left");
+        }
     }
 
     private async Task CheckLargestAsync(UndoWriter writer, bool isPreview, CancellationToken cancellation)
     {
-        if (kind.NeedsAllToFit
+        if (_kind.IsStrict
             && await writer.FindTooLargeAsync(_plan.Read(), isPreview, cancellation).ConfigureAwait(false) is { } large)
         {
             throw new CommandException(ExitCodes.Error,
@@ -124,26 +131,33 @@ internal sealed class PlanRunner(PrefixCommandContext context, PlanKind kind, Le
         long before = (await live.ReadHeadAsync(cancellation).ConfigureAwait(false)).Revision;
         Output.Say($"Writing. If this is interrupted, the first command continues, and the second one goes back:\n"
             + $"{repeat}\n{_commands.Reverse(live.Prefix, before, 0, Output.HasLeases)}");
-        bool isFinished = false;
+        Task writing = writer.WriteAsync(_plan.Read().ToAsyncEnumerable(), cancellation);
+        await writing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        Output.EndWriting(writing.IsCanceled ? new OperationCanceledException() : writing.Exception?.InnerException, json =>
+        {
+            json.WriteNumber("revisionBefore", before);
+            json.WriteNumber("revisionAfter", Math.Max(before, writer.LastRevision));
+            json.WriteString("newLease", writer.NewLease == 0 ? null : GoText.LeaseId(writer.NewLease));
+        });
+        if (writer.NewLease != 0)
+        {
+            Output.Say($"The new lease is {GoText.LeaseId(writer.NewLease)}. Its keys are deleted unless somebody renews it.");
+        }
+
         try
         {
-            await writer.WriteAsync(_plan.Read(), cancellation).ConfigureAwait(false);
-            isFinished = true;
+            await writing.ConfigureAwait(false);
         }
         catch (EtcdException error) when (error.Kind is EtcdErrorKind.LimitExceeded or EtcdErrorKind.NoSpace)
         {
             throw new CommandException(ExitCodes.Error, $"{error.Message}\n"
                 + "Raise the limit, the quota or the members' memory, whichever is used up, and continue with the first command "
-                + $"above. {kind.SpaceAdvice}");
-        }
-        finally
-        {
-            Output.EndWriting(before, writer, isFinished);
+                + $"above. {_kind.SpaceAdvice}");
         }
 
         if (Output.Written > 0)
         {
-            Output.Say($"To undo this {kind.Command}, as long as revision {before} is not compacted:\n"
+            Output.Say($"To undo this {_kind.Command}, as long as revision {before} is not compacted:\n"
                 + _commands.Reverse(live.Prefix, before, writer.LastRevision, Output.HasLeases));
         }
     }

@@ -5,8 +5,8 @@ using Quorate.CommandLine;
 namespace Quorate.Tools.Undo;
 
 /// <summary>
-/// The flags, arguments, streams and connection that etcdctl or etcdutl passes to the commands "changes", "undo", "export" and
-/// "import".
+/// The flags, arguments, streams and connection that etcdctl or etcdutl passes to the commands that work on a whole prefix, such
+/// as "undo" and "import".
 /// </summary>
 /// <param name="Program">The name of the program, for the commands that are suggested.</param>
 internal sealed record PrefixCommandContext(string Program, FlagSet Flags, IReadOnlyList<string> Arguments,

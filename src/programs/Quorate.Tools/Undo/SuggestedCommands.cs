@@ -8,7 +8,7 @@ internal sealed class SuggestedCommands(PrefixCommandContext context)
 {
     private static readonly FlagSet.Flag[] s_neverRepeated =
     [
-        PlanRunner.Yes, PlanRunner.DryRun, ConnectionFlags.Password, ConnectionFlags.AuthJwtToken, CommonFlags.Format,
+        PlanApproval.Yes, PlanApproval.DryRun, ConnectionFlags.Password, ConnectionFlags.AuthJwtToken, CommonFlags.Format,
         CommonFlags.Help,
     ];
 

@@ -33,7 +33,7 @@ internal sealed class UndoCommand(PrefixCommandContext context)
     private readonly LeasePolicy _leases = context.Flags.Get(s_endedLeases);
 
     public static FlagSet Flags(FlagSet flags) => flags.Add(s_revision, s_time, s_until, s_allKeys, s_endedLeases,
-        s_overwritesLeased, PlanRunner.DryRun, PlanRunner.Yes, CommonFlags.SimpleOrJson);
+        s_overwritesLeased, PlanApproval.DryRun, PlanApproval.Yes, CommonFlags.SimpleOrJson);
 
     public static Task<int> RunAsync(PrefixCommandContext context) => new UndoCommand(context).UndoAsync(CancellationToken.None);
 
@@ -48,7 +48,8 @@ internal sealed class UndoCommand(PrefixCommandContext context)
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         var live = new LivePrefixClient(client, _prefix);
         string repeat = await PlanAsync(live, runner, cancellation).ConfigureAwait(false);
-        return await runner.ApplyAsync(live, repeat, cancellation).ConfigureAwait(false);
+        await runner.ApplyAsync(live, repeat, cancellation).ConfigureAwait(false);
+        return ExitCodes.Success;
     }
 
     private string? GetValidationError() => _moment switch
@@ -83,7 +84,11 @@ internal sealed class UndoCommand(PrefixCommandContext context)
                 OverwritesLeasedKeys = context.Flags.Get(s_overwritesLeased),
             });
             await runner.PlanAsync(planner.PlanAsync(choice.Head.Revision, cancellation)).ConfigureAwait(false);
-            output.EndPlan(("revision", target.Revision), ("untilRevision", until));
+            output.EndPlan(json =>
+            {
+                json.WriteNumber("revision", target.Revision);
+                json.WriteNumber("untilRevision", until);
+            });
             return new SuggestedCommands(context).Repeat("undo", [s_revision, s_time, s_until],
                 [.. source, $"--{s_revision.Name}={target.Revision}", $"--{s_until.Name}={until}"]);
         }

@@ -9,6 +9,8 @@ internal static class ValueText
     private const int ShownBytes = 60;
     private const int BytesBeforeDifference = 20;
 
+    public static bool IsCut(ByteString? value) => value?.Length > ShownBytes;
+
     public static string Of(ByteString value) => From(value, 0);
 
     /// <summary>
@@ -24,7 +26,7 @@ internal static class ValueText
 
     private static string From(ByteString value, int start)
     {
-        if (value.Length <= ShownBytes)
+        if (!IsCut(value))
         {
             return GoText.Quote(value.Span);
         }

@@ -144,8 +144,8 @@ internal sealed class ConsoleServer : IDisposable
         }
         else
         {
-            byte[]? document = await _documents.GetAsync(path, stop);
-            await SendAsync(response, document is null ? HttpStatusCode.NotFound : HttpStatusCode.OK, document ?? []);
+            (HttpStatusCode status, byte[] document) = await _documents.GetAsync(path, stop);
+            await SendAsync(response, status, document);
         }
     }
 

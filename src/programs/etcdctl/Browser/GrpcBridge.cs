@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.WebSockets;
 using Grpc.Core;
 using Quorate.Client.Connections;
+using Quorate.Protocol;
 using Quorate.WebConsole;
 
 namespace Quorate.Etcdctl.Browser;
@@ -13,6 +14,7 @@ namespace Quorate.Etcdctl.Browser;
 internal sealed class GrpcBridge(ClusterConnection client, bool isReadOnly)
 {
     private const int MaxRequestBytes = 64 * 1024 * 1024;
+    private const int MaxRefusalBytes = 512;
 
     public async Task CallAsync(HttpListenerContext http, string path, CancellationToken stop)
     {
@@ -44,23 +46,33 @@ internal sealed class GrpcBridge(ClusterConnection client, bool isReadOnly)
 
     /// <summary>
     /// Connects a page's WebSocket to a bidirectional gRPC stream, and converts between JSON and protobuf, until either ends.
+    /// If the member refuses the token, that is discarded, so the stream that the page opens next gets a new one.
     /// </summary>
     public async Task StreamAsync(HttpListenerContext http, string path, CancellationToken stop)
     {
         using WebSocket socket = (await http.AcceptWebSocketAsync(null)).WebSocket;
+        string? token = null;
         try
         {
             var method = JsonTranscodedGrpcMethod.Find(path, isReadOnly);
             using AsyncDuplexStreamingCall<byte[], byte[]> call = (await client.OpenAsync((calls, options) =>
                 calls.AsyncDuplexStreamingCall(method.Grpc, null, options), stop)).Stream;
+            token = client.Token;
             _ = ForwardRequestsAsync(socket, method, call, stop);
             while (await call.ResponseStream.MoveNext(stop))
             {
+                // A member refuses the token of a watch in a response, and not with the status of the stream.
+                if (method.Grpc.ServiceName == Watch.Descriptor.FullName && call.ResponseStream.Current.Length < MaxRefusalBytes)
+                {
+                    client.TryReauthenticate(WatchResponse.Parser.ParseFrom(call.ResponseStream.Current).CancelReason, token);
+                }
+
                 await socket.SendAsync(method.ToJson(call.ResponseStream.Current), WebSocketMessageType.Text, true, stop);
             }
         }
         catch (Exception error) when (ConsoleErrors.IsForPage(error))
         {
+            client.TryReauthenticate((error as RpcException)?.Status.Detail ?? "", token);
             await socket.SendAsync(ConsoleErrors.ToLine(error), WebSocketMessageType.Text, true, stop);
         }
 

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text;
 using Grpc.Core;
 using Quorate.Client.Connections;
 
@@ -13,35 +14,35 @@ internal sealed class MemberHttpFetcher(ClusterConnection client)
     private EndpointAddress? _address;
 
     /// <summary>
-    /// Returns the document at a path; null if the console's pages do not use that path, or if the member does not serve it,
-    /// refuses the request or does not respond.
+    /// Returns the document at a path, or the reason why there is none. The status is "not found" only if the member lacks the
+    /// document, or the console's pages do not use that path.
     /// </summary>
-    public async Task<byte[]?> GetAsync(string path, CancellationToken stop)
+    public async Task<(HttpStatusCode Status, byte[] Body)> GetAsync(string path, CancellationToken stop)
     {
-        for (int attempt = 0; attempt < 2 && path is "/metrics" or "/quorate/load" or "/quorate/revisions"; attempt++)
+        for (bool mayRetry = true; path is "/metrics" or "/quorate/load" or "/quorate/revisions"; mayRetry = false)
         {
             try
             {
                 await client.AuthenticateAsync(null, stop);
                 EndpointAddress address = _address ??=
                     (await client.Endpoints.NextAsync(new Deadline(client.Options, client.Options.CallTimeout), stop)).Address;
-                return await MemberHttp.GetAsync(client, address, path, stop);
+                return (HttpStatusCode.OK, await MemberHttp.GetAsync(client, address, path, stop));
             }
             catch (HttpRequestException error) when (error.StatusCode is { } status)
             {
-                if (status != HttpStatusCode.Unauthorized || !client.ForgetToken())
+                if (status != HttpStatusCode.Unauthorized || !mayRetry || !client.ForgetToken())
                 {
-                    break;
+                    return (status, Encoding.UTF8.GetBytes(error.Message));
                 }
             }
             catch (Exception error)
                 when (error is HttpRequestException or OperationCanceledException or RpcException or EtcdException)
             {
                 _address = null;
-                break;
+                return (HttpStatusCode.BadGateway, Encoding.UTF8.GetBytes(error.Message));
             }
         }
 
-        return null;
+        return (HttpStatusCode.NotFound, []);
     }
 }

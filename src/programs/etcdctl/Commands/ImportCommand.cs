@@ -4,6 +4,7 @@ using Quorate.Admin.Undo;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Terminal;
+using Quorate.Protocol;
 using Quorate.Tools.Undo;
 
 namespace Quorate.Etcdctl.Commands;
@@ -26,19 +27,25 @@ internal static class ImportCommand
     private static readonly Flag<LeasePolicy> s_leasedKeys = LeasePolicy.Declare("leased-keys",
         "What to do with keys that have a lease in the file: skip, permanent (write them without a lease), or a TTL such as 10m "
         + "(write them with a new lease). With skip, keys that have a lease in the cluster are neither changed nor deleted");
-    private static readonly Flag<long?> s_planRevision = RevisionOrTime.RevisionFlag("plan-revision",
-        "Revision at which an earlier plan was made. Keys that were changed after it are skipped");
-
     private static readonly Flag<string> s_planDigest = Flag.Text("plan-digest", "",
-        "Digest of the file and the cluster of an earlier plan. If either is another one now, nothing is written");
+        "Digest of an earlier plan. If the file or the cluster is another one now, nothing is written. With it, --plan-revision "
+        + "may be compacted");
+    private static readonly Flag<bool> s_exitCode = Flag.Boolean("exit-code",
+        $"With --dry-run, exit with {ExitCodes.Differs} if the import would write anything, and with 0 if it would not");
 
     public static FlagSet Flags(FlagSet flags) => flags.Add(s_prefix, s_destPrefix, s_noDestPrefix, s_delete, s_allKeys,
-        s_leasedKeys, s_planRevision, s_planDigest, PlanRunner.DryRun, PlanRunner.Yes, CommonFlags.SimpleOrJson);
+        s_leasedKeys, PlanApproval.PlanRevision, s_planDigest, PlanApproval.DryRun, s_exitCode, PlanApproval.Yes,
+        CommonFlags.SimpleOrJson);
 
     public static async Task<int> RunAsync(PrefixCommandContext context)
     {
         FlagSet flags = context.Flags;
         ImportOptions options = ReadOptions(flags);
+        if (flags.Get(s_exitCode) && !flags.Get(PlanApproval.DryRun))
+        {
+            throw CommandException.BadArguments("--exit-code needs --dry-run");
+        }
+
         using var runner = new PlanRunner(context, PlanKind.Import, flags.Get(s_leasedKeys));
         using ImportFile file = Read(context.Arguments is [{ Length: > 0 } path] ? path
             : throw CommandException.BadArguments("import takes one file, or - for standard input"));
@@ -50,20 +57,10 @@ internal static class ImportCommand
 
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         var live = new LivePrefixClient(client, planner.Scope);
-        string digest = $"{planner.Digest ^ (await live.ReadHeadAsync(default).ConfigureAwait(false)).ClusterId:x16}";
-        if (flags.Get(s_planDigest) is { Length: > 0 } planned && planned != digest)
-        {
-            throw new CommandException(ExitCodes.Error, "the plan was made for another cluster, or the file has changed since. "
-                + "Nothing was written; make a new plan without --plan-digest and --plan-revision");
-        }
-
-        long revision = await PlanAsync(live, planner, runner, flags.Get(s_planRevision)).ConfigureAwait(false);
-        string repeat = new SuggestedCommands(context).Repeat("import", [s_planRevision, s_planDigest],
-            [$"--{s_planRevision.Name}={revision}", $"--{s_planDigest.Name}={digest}"]);
-        int code = await runner.ApplyAsync(live, repeat, default).ConfigureAwait(false);
-        long changed = runner.Output.Planned(UndoAction.SkipChanged);
-        return changed == 0 || flags.Get(PlanRunner.DryRun) ? code : throw new CommandException(ExitCodes.Error,
-            $"{PlanOutput.Keys(changed)} changed after revision {revision}, and had to be skipped");
+        string[] identity = await PlanAsync(live, planner, runner, flags).ConfigureAwait(false);
+        await runner.ApplyAsync(live, new SuggestedCommands(context).Repeat("import",
+            [PlanApproval.PlanRevision, s_planDigest, s_exitCode], identity), default).ConfigureAwait(false);
+        return flags.Get(s_exitCode) && runner.Output.Writes > 0 ? ExitCodes.Differs : ExitCodes.Success;
     }
 
     /// <summary>
@@ -99,30 +96,56 @@ internal static class ImportCommand
 
     /// <summary>
     /// Compares the file with the cluster, prints the resulting plan, and leaves its steps in the runner without writing them.
-    /// Returns the value for --plan-revision with which the same plan can be applied later: the revision that the user has given,
-    /// or else the cluster's current one.
+    /// Returns the flags with which the same plan can be applied later.
     /// </summary>
-    private static async Task<long> PlanAsync(LivePrefixClient live, ImportPlanner planner, PlanRunner runner, long? earlier)
+    /// <exception cref="CommandException">The flags name an earlier plan, which no longer holds.</exception>
+    private static async Task<string[]> PlanAsync(LivePrefixClient live, ImportPlanner planner, PlanRunner runner, FlagSet flags)
     {
-        long head = (await live.ReadHeadAsync(default).ConfigureAwait(false)).Revision;
-        if (earlier > head)
+        ResponseHeader head = await live.ReadHeadAsync(default).ConfigureAwait(false);
+        long? earlier = flags.Get(PlanApproval.PlanRevision);
+        long revision = earlier ?? head.Revision;
+
+        // A digest has a part for the file and the cluster, and one for the keys that were missing.
+        string ofFile = $"{planner.Digest ^ head.ClusterId:x16}";
+        string[] given = flags.Get(s_planDigest).Split('-', StringSplitOptions.RemoveEmptyEntries);
+        if (given.Length > 0 && given[0] != ofFile)
         {
-            throw CommandException.BadArguments($"the cluster has no revision {earlier}: it is at {head}");
+            throw Outdated("the plan was made for another cluster, or the file has changed since");
         }
 
+        if (revision > head.Revision)
+        {
+            throw CommandException.BadArguments($"the cluster has no revision {earlier}: it is at {head.Revision}");
+        }
+
+        string? missingThen = earlier is null ? null
+            : given.ElementAtOrDefault(1) ?? await FindMissingAsync(live, planner, revision).ConfigureAwait(false);
         runner.Output.Say($"Plan to import {PlanOutput.Keys(planner.Count)}"
-            + $"{(live.Prefix.IsEmpty ? "" : $" under {GoText.Quote(live.Prefix.Span)}")}, at revision {earlier ?? head}:");
-        try
+            + $"{(live.Prefix.IsEmpty ? "" : $" under {GoText.Quote(live.Prefix.Span)}")}, at revision {revision}:");
+        await runner.PlanAsync(planner.PlanAsync(live, head.Revision, earlier, default)).ConfigureAwait(false);
+        string missing = $"{planner.DigestOfMissing:x16}";
+        runner.Output.EndPlan(json =>
         {
-            await runner.PlanAsync(planner.PlanAsync(live, head, earlier, default)).ConfigureAwait(false);
-        }
-        catch (EtcdCompactedException)
+            json.WriteNumber("planRevision", revision);
+            json.WriteString("planDigest", $"{ofFile}-{missing}");
+        });
+        return runner.Output.Planned(UndoAction.SkipChanged) switch
         {
-            throw new CommandException(ExitCodes.Error,
-                $"revision {earlier} is compacted, and nothing was written; make a new plan without --plan-revision");
-        }
-
-        runner.Output.EndPlan(("planRevision", earlier ?? head));
-        return earlier ?? head;
+            > 0 and var changed => throw Outdated($"{PlanOutput.Keys(changed)} changed after revision {revision}"),
+            _ when (missingThen ?? missing) != missing =>
+                throw Outdated($"a key of the file was deleted after revision {revision}"),
+            _ => [$"--{PlanApproval.PlanRevision.Name}={revision}", $"--{s_planDigest.Name}={ofFile}-{missing}"],
+        };
     }
+
+    /// <summary>Returns the digest of the keys that an earlier plan found missing, by making that plan again.</summary>
+    private static async Task<string> FindMissingAsync(LivePrefixClient live, ImportPlanner planner, long revision)
+    {
+        await planner.PlanAsync(live, revision, revision, default).LongCountAsync().ConfigureAwait(false);
+        return await live.HasAsync(revision, default).ConfigureAwait(false) ? $"{planner.DigestOfMissing:x16}"
+            : throw Outdated($"revision {revision} is compacted, and no --plan-digest tells which keys it had");
+    }
+
+    private static CommandException Outdated(string reason) =>
+        new(ExitCodes.Error, $"{reason}. Nothing was written; make a new plan without --plan-digest and --plan-revision");
 }

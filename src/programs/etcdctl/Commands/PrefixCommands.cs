@@ -6,7 +6,7 @@ using Quorate.Tools.Undo;
 
 namespace Quorate.Etcdctl.Commands;
 
-/// <summary>The commands that work on a whole prefix: "changes", "undo", "export" and "import".</summary>
+/// <summary>The commands that work on a whole prefix: "changes", "undo", "export", "import", "copy" and "rename".</summary>
 internal static class PrefixCommands
 {
     public static readonly IReadOnlyList<CtlCommand> All =
@@ -27,6 +27,15 @@ internal static class PrefixCommands
             "Writes the keys of a file from \"export\" or \"get -w json\", after checking the whole file and showing the planned "
             + "writes. The file - is standard input",
             "etcdctl import config.json --dest-prefix /production/ --dry-run", ImportCommand.Flags, ImportCommand.RunAsync),
+        Create("copy", "<from> <to> [options]",
+            "Copies a key, or all keys with a prefix, after showing the planned writes. The copies have no lease",
+            "etcdctl copy /staging/ /test/ --prefix", MoveCommand.Flags,
+            context => new MoveCommand(context, isRename: false).RunAsync()),
+        Create("rename", "<from> <to> [options]",
+            "Renames a key, or all keys with a prefix, after showing the planned writes. The keys keep their leases. Up to 63 "
+            + "keys and 1 MB move in one transaction; more are all copied and verified before the first is deleted",
+            "etcdctl rename /staging/ /test/ --prefix", MoveCommand.Flags,
+            context => new MoveCommand(context, isRename: true).RunAsync()),
     ];
 
     private static CtlCommand Create(string path, string usage, string description, string example,

@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using Google.Protobuf;
 using Quorate.Admin.Undo;
@@ -67,6 +68,13 @@ internal sealed class ImportPlanner
     public ulong Digest { get; }
 
     /// <summary>
+    /// After planning, a hash of the file's keys that are missing, or were created after the revision of the plan. Writing the
+    /// plan, wholly or in part, leaves that set as it is. It grows only if somebody deletes a key, which after a compaction
+    /// leaves no other trace.
+    /// </summary>
+    public ulong DigestOfMissing { get; private set; }
+
+    /// <summary>
     /// The prefix of the cluster's keys that are compared with the file. It is the destination prefix, unless that is empty and
     /// nothing is to be deleted. Then it is the longest prefix that all imported keys share.
     /// </summary>
@@ -76,21 +84,42 @@ internal sealed class ImportPlanner
     public static string DescribeTooLarge(UndoStep step) =>
         $"with a value of {step.Then?.Value.Length ?? 0} bytes, is too large for a transaction (--max-request-bytes)";
 
-    /// <param name="head">The current revision of the cluster.</param>
-    /// <param name="earlier">Keys that were changed after this revision are skipped; null to skip none.</param>
-    public IAsyncEnumerable<UndoStep> PlanAsync(LivePrefixClient live, long head, long? earlier, CancellationToken cancellation)
+    /// <summary>Returns the steps. Those for keys that were written after an earlier plan are <c>SkipChanged</c>.</summary>
+    /// <param name="head">The revision to read at.</param>
+    /// <param name="earlier">The revision of a plan that was made earlier, and may be compacted; null to make a new plan.</param>
+    public async IAsyncEnumerable<UndoStep> PlanAsync(LivePrefixClient live, long head, long? earlier,
+        [EnumeratorCancellation] CancellationToken cancellation)
     {
         var target = new UndoTargetState(0, ReadPairs().ToAsyncEnumerable())
         {
-            AtEnd = earlier is { } revision ? live.ReadAsync(revision, mayAdvance: false, cancellation) : null,
             IsOfOtherCluster = true,
             WritesWithoutTheirLease = true,
             OverwritesLeasedKeys = _options.WritesLeasedKeys,
         };
-        return new UndoPlanner(live, target).PlanAsync(head, cancellation)
-            .Where(step => step.Then is not null || _options.Deletes)
-            .Select(step => !_options.WritesLeasedKeys && step is { HasLeaseEnded: true } or { Now.Lease: not 0 }
-                ? step with { Action = UndoAction.SkipLeased } : step);
+        using var missing = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        await foreach (UndoStep step in new UndoPlanner(live, target) { OnCompared = NoteIfMissing }
+            .PlanAsync(head, cancellation).Where(step => step.Then is not null || _options.Deletes).ConfigureAwait(false))
+        {
+            yield return step switch
+            {
+                { HasLeaseEnded: true } or { Now.Lease: not 0 } when !_options.WritesLeasedKeys =>
+                    step with { Action = UndoAction.SkipLeased },
+                _ when step.Now?.ModRevision > earlier => step with { Action = UndoAction.SkipChanged },
+                _ => step,
+            };
+        }
+
+        DigestOfMissing = BinaryPrimitives.ReadUInt64BigEndian(missing.GetHashAndReset());
+
+        void NoteIfMissing(KeyValue? now, KeyValue? then)
+        {
+            if (then is not null && (then.Lease == 0 || _options.WritesLeasedKeys)
+                && (now is null || now.CreateRevision > (earlier ?? head)))
+            {
+                missing.AppendData(then.Key.Span);
+                missing.AppendData([0]);
+            }
+        }
     }
 
     /// <summary>

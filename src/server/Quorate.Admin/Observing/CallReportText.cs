@@ -9,6 +9,8 @@ internal static class CallReportText
 {
     public const string None = "-";
 
+    public const string NotRecorded = "members of Go etcd and of Quorate before 0.4 do not record calls";
+
     public const string OwnOnlyNote = "Only your own calls are shown. Those of other users need the root role.";
 
     public static string Name(string name) => name.Length == 0 ? None : GoText.Plain(GoText.ToBytes(name));

@@ -37,7 +37,7 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
             request.Kinds is [Kind.Slow] ? FindCausesAsync(client, cancellation) : Task.FromResult<string[]>([]);
         return new CallsReport(await MemberSurvey.AskAsync(client.Connection,
             (calls, options) => new Calls.CallsClient(calls).CallListAsync(request, options), response => response.Header,
-            cancellation).ConfigureAwait(false), request)
+            CallReportText.NotRecorded, cancellation).ConfigureAwait(false), request)
         {
             Causes = await causes.ConfigureAwait(false),
         };

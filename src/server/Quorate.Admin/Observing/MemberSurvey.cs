@@ -12,9 +12,11 @@ namespace Quorate.Admin.Observing;
 internal static class MemberSurvey
 {
     /// <summary>Returns the response of each member, or why there is none.</summary>
+    /// <param name="ifUnimplemented">The reason to give for a member that lacks the method.</param>
     /// <exception cref="EtcdException">No member responds.</exception>
     public static async Task<IReadOnlyList<(Member Member, T? Response, string Error)>> AskAsync<T>(ClusterConnection client,
-        Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call, Func<T, ResponseHeader> headerOf, CancellationToken cancellation)
+        Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call, Func<T, ResponseHeader> headerOf, string ifUnimplemented,
+        CancellationToken cancellation)
         where T : class
     {
         MemberListResponse list = await ClusterObserver.ListMembersAsync(client, cancellation).ConfigureAwait(false);
@@ -48,6 +50,8 @@ internal static class MemberSurvey
         return responses.Count == 0 && errors.Values.OrderBy(error => error.IsTransient).FirstOrDefault() is { } refusal
             ? throw new EtcdException(refusal.Code, TextOf(refusal), refusal)
             : [.. list.Members.Select(member => (member, responses.GetValueOrDefault(member.ID), ErrorOf(member)))];
+
+        string TextOf(EtcdException error) => error.Code == StatusCode.Unimplemented ? ifUnimplemented : error.Message;
 
         string ErrorOf(Member member) => member switch
         {
@@ -84,8 +88,4 @@ internal static class MemberSurvey
     /// <summary>Whether a URL, which may lack its scheme, is one of a member's client URLs.</summary>
     private static bool Has(Member member, string url) =>
         member.ClientURLs.Any(each => each == url || each.EndsWith($"://{url}", StringComparison.Ordinal));
-
-    private static string TextOf(EtcdException error) => error.Code == StatusCode.Unimplemented
-        ? "members of Go etcd and of Quorate before 0.4 do not record calls"
-        : error.Message;
 }

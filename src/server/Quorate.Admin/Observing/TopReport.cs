@@ -44,7 +44,8 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
         get
         {
             string[] total = Total.Figures();
-            return $"Last {GoText.Duration(TimeSpan.FromSeconds((long)Duration.TotalSeconds))}: {total[0]} calls/s, "
+            string part = _responses.Length < members.Count ? $", at only {_responses.Length} of {members.Count} members" : "";
+            return $"Last {GoText.Duration(TimeSpan.FromSeconds((long)Duration.TotalSeconds))}{part}: {total[0]} calls/s, "
                 + $"{total[1]} writes/s, {total[3]}/s in, {total[4]}/s out, {total[6]} watchers";
         }
     }
@@ -55,7 +56,7 @@ internal sealed class TopReport(IReadOnlyList<(Member Member, CallLoadResponse? 
         var request = new CallLoadRequest { Seconds = (long)Math.Ceiling(window.TotalSeconds) };
         return new TopReport(await MemberSurvey.AskAsync(client.Connection,
             (calls, options) => new Calls.CallsClient(calls).CallLoadAsync(request, options), response => response.Header,
-            cancellation).ConfigureAwait(false), sort);
+            CallReportText.NotRecorded, cancellation).ConfigureAwait(false), sort);
     }
 
     public IEnumerable<TopRow> ByMember() => Rank(members.Where(each => each.Response is not null).Select(each =>

@@ -8,8 +8,8 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Admin.Undo;
 
 /// <summary>
-/// Reads and writes the keys with one prefix in a running cluster. No call needs a permission for other keys. Its methods throw
-/// an <see cref="EtcdException"/> when the cluster refuses a call or stays unavailable.
+/// Reads the keys with one prefix in a running cluster, and reads and writes given keys. No call needs a permission for others.
+/// Its methods throw an <see cref="EtcdException"/> when the cluster refuses a call or stays unavailable.
 /// </summary>
 internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
 {
@@ -34,11 +34,17 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
 
     private ulong? _clusterId;
 
+    /// <summary>The most keys that one transaction reads. It is lowered when the cluster refuses so many.</summary>
+    private int _maxReads = 128;
+
     public EtcdClient Client => client;
 
     public ByteString Prefix => prefix;
 
     public KeyRange Range { get; } = KeyRange.Prefix(EtcdBytes.Of(prefix));
+
+    /// <summary>The highest revision that a response has reported.</summary>
+    public long LastRevision { get; private set; }
 
     /// <summary>The ID of the cluster and its current revision, confirmed by a quorum.</summary>
     public async Task<ResponseHeader> ReadHeadAsync(CancellationToken cancellation) =>
@@ -63,11 +69,13 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     /// <param name="mayAdvance">
     /// Whether to continue if the revision is compacted, by reading each remaining page at the revision that is current then.
     /// </param>
+    /// <param name="isExact">Whether to read only the key that equals the prefix.</param>
     /// <exception cref="EtcdCompactedException">The revision is compacted, and <c>mayAdvance</c> is false.</exception>
     public async IAsyncEnumerable<KeyValue> ReadAsync(long revision, bool mayAdvance,
-        [EnumeratorCancellation] CancellationToken cancellation)
+        [EnumeratorCancellation] CancellationToken cancellation, bool isExact = false)
     {
-        var request = new RangeRequest { Key = Range.Key, RangeEnd = Range.End, Revision = revision, Limit = 1 };
+        ByteString end = isExact ? ByteString.Empty : Range.End;
+        var request = new RangeRequest { Key = Range.Key, RangeEnd = end, Revision = revision, Limit = 1 };
         var range = new NarrowingRange(request, prefix.Length);
         while (true)
         {
@@ -106,6 +114,36 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
         (await RangeAsync(new RangeRequest { Key = key, Revision = revision }, cancellation).ConfigureAwait(false))
             .Kvs.FirstOrDefault();
 
+    /// <summary>Returns each item with the current state of its key, which is null if the key does not exist.</summary>
+    public async IAsyncEnumerable<(T Item, KeyValue? Now)> LookUpAsync<T>(IAsyncEnumerable<T> items, Func<T, ByteString> keyOf,
+        Func<T, long> sizeOf, bool isKeysOnly, [EnumeratorCancellation] CancellationToken cancellation)
+    {
+        await using IAsyncEnumerator<T> source = items.GetAsyncEnumerator(cancellation);
+        List<T> waiting = [];
+        while (true)
+        {
+            for (long bytes = waiting.Sum(sizeOf);
+                waiting.Count < _maxReads && bytes < PageBytes / 2 && await source.MoveNextAsync().ConfigureAwait(false);
+                bytes += sizeOf(source.Current))
+            {
+                waiting.Add(source.Current);
+            }
+
+            if (waiting.Count == 0)
+            {
+                yield break;
+            }
+
+            TxnResponse found = await ReadFirstAsync(waiting.Select(keyOf), isKeysOnly, cancellation).ConfigureAwait(false);
+            foreach ((T item, ResponseOp response) in waiting.Zip(found.Responses))
+            {
+                yield return (item, response.ResponseRange.Kvs.FirstOrDefault());
+            }
+
+            waiting.RemoveRange(0, found.Responses.Count);
+        }
+    }
+
     /// <summary>
     /// Commits a transaction, and repeats it if the response is lost. That is safe only if the transaction merely reads, or if
     /// its own writes make its conditions fail, so that it cannot take effect twice.
@@ -114,7 +152,7 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     {
         TxnResponse response = await RepeatAsync(() =>
             client.CallAsync(request, EtcdClient.StartTxn, isRead: true, cancellation), cancellation).ConfigureAwait(false);
-        CheckCluster(response.Header);
+        NoteHeader(response.Header);
         return response;
     }
 
@@ -148,21 +186,43 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
         }
     }
 
+    /// <summary>Reads as many of the first keys as fit into one transaction and its response.</summary>
+    private async Task<TxnResponse> ReadFirstAsync(IEnumerable<ByteString> keys, bool isKeysOnly, CancellationToken cancellation)
+    {
+        while (true)
+        {
+            var read = new TxnRequest();
+            read.Success.AddRange(
+                keys.Take(_maxReads).Select(key => new RequestOp { RequestRange = new() { Key = key, KeysOnly = isKeysOnly } }));
+            try
+            {
+                return await CommitAsync(read, cancellation).ConfigureAwait(false);
+            }
+            catch (EtcdException error) when (read.Success.Count > 1 && (error.Code == StatusCode.ResourceExhausted
+                || error.Kind is EtcdErrorKind.TooManyOperations or EtcdErrorKind.RequestIsTooLarge))
+            {
+                _maxReads = read.Success.Count / 2;
+            }
+        }
+    }
+
     private async Task<RangeResponse> RangeAsync(RangeRequest request, CancellationToken cancellation)
     {
         RangeResponse response = await RepeatAsync(() =>
             client.CallAsync(request, EtcdClient.StartRange, isRead: true, cancellation), cancellation).ConfigureAwait(false);
-        CheckCluster(response.Header);
+        NoteHeader(response.Header);
         return response;
     }
 
-    private void CheckCluster(ResponseHeader header)
+    private void NoteHeader(ResponseHeader header)
     {
         if ((_clusterId ??= header.ClusterId) != header.ClusterId)
         {
             throw new EtcdException(StatusCode.FailedPrecondition,
                 $"the endpoints belong to different clusters, {_clusterId:x} and {header.ClusterId:x}");
         }
+
+        LastRevision = Math.Max(LastRevision, header.Revision);
     }
 
     /// <summary>

@@ -7,8 +7,7 @@ using Quorate.Protocol;
 namespace Quorate.Admin.Undo;
 
 /// <summary>
-/// Checks, before an undo or an import writes anything, that its planned writes fit into the limits of prefixes and into the
-/// database's quota.
+/// Checks, before anything is written, that the steps of a plan fit into the limits of prefixes and into the database's quota.
 /// </summary>
 internal sealed class UndoCapacityCheck(EtcdClient client, IReadOnlyList<LimitInfo> limits)
 {
@@ -45,10 +44,17 @@ internal sealed class UndoCapacityCheck(EtcdClient client, IReadOnlyList<LimitIn
     {
         List<string> obstacles = [.. _prefixes.Where(each => each.Peak > each.Limit.Max)
             .Select(each => Describe(each.Limit, each.Peak!.Value))];
-        if (_hasPuts && await IfToldAsync(client.CallAsync((calls, options) =>
-            new Maintenance.MaintenanceClient(calls).StatusAsync(new StatusRequest(), options), isRead: true, cancellation))
-            .ConfigureAwait(false) is { } status)
+        if (_hasPuts)
         {
+            StatusResponse status = await IfToldAsync(client.CallAsync((calls, options) =>
+                new Maintenance.MaintenanceClient(calls).StatusAsync(new StatusRequest(), options), isRead: true, cancellation))
+                .ConfigureAwait(false) ?? new();
+            if (status.DbSizeQuota == 0)
+            {
+                (status.DbSizeInUse, status.DbSizeQuota) =
+                    await QuotaMetrics.ReadAsync(client, cancellation).ConfigureAwait(false);
+            }
+
             obstacles.AddRange(CheckQuota(status, status.DbSizeInUse + _leaves.Bytes));
         }
 
@@ -143,9 +149,9 @@ internal sealed class UndoCapacityCheck(EtcdClient client, IReadOnlyList<LimitIn
 
         public void Add(UndoStep step)
         {
-            if (step.Then is null && KubernetesKeys.Contain(step))
+            if (step.Then is null && (step.Guard is not null || KubernetesKeys.Contain(step)))
             {
-                // The key of a Kubernetes object is deleted only after the puts, so it makes no room for them.
+                // A renamed key and a Kubernetes object are deleted only after the puts, so they make no room for them.
                 return;
             }
 

@@ -12,6 +12,9 @@ internal sealed class UndoPlanner(LivePrefixClient live, UndoTargetState target)
 
     private readonly Dictionary<long, bool> _isAlive = [];
 
+    /// <summary>Gets the present and the target state of each key that is compared, even if the key needs no step.</summary>
+    public Action<KeyValue?, KeyValue?>? OnCompared { get; init; }
+
     /// <summary>Returns the steps in the order of their keys. It writes nothing.</summary>
     /// <param name="revision">The current revision of the cluster.</param>
     /// <exception cref="Client.EtcdCompactedException">A revision of the target was compacted.</exception>
@@ -34,6 +37,7 @@ internal sealed class UndoPlanner(LivePrefixClient live, UndoTargetState target)
             KeyValue? now = await present.TakeAsync(key).ConfigureAwait(false);
             KeyValue? atEnd = end is null ? now : await end.TakeAsync(key).ConfigureAwait(false);
             CheckHistory(key, now, then);
+            OnCompared?.Invoke(now, then);
             if (!AreEqual(then, atEnd) && !AreEqual(then, now)
                 && await StepAsync(now, then, now?.ModRevision != atEnd?.ModRevision, cancellation).ConfigureAwait(false)
                     is { } step)

@@ -3,7 +3,7 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Admin.Undo;
 
-/// <summary>What the plan of an undo or an import does with one key.</summary>
+/// <summary>What the plan of an undo, an import, a copy or a rename does with one key.</summary>
 /// <param name="Now">The key in the cluster; null if it does not exist.</param>
 /// <param name="Then">The key in the state to go back to; null if it did not exist.</param>
 /// <param name="HasLeaseEnded">Whether the lease of <paramref name="Then"/> cannot be used any more.</param>
@@ -14,6 +14,12 @@ internal sealed record UndoStep(UndoAction Action, KeyValue? Now, KeyValue? Then
     /// this cluster.
     /// </summary>
     public const long ForeignLease = long.MinValue;
+
+    /// <summary>
+    /// Another key that must be unchanged for this step to be written: the source of a copy, or the copy of a key that a rename
+    /// deletes.
+    /// </summary>
+    public KeyValue? Guard { get; init; }
 
     public ByteString Key => (Now ?? Then)!.Key;
 

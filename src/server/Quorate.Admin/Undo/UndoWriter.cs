@@ -5,8 +5,8 @@ using Quorate.Protocol.KeyValues;
 namespace Quorate.Admin.Undo;
 
 /// <summary>
-/// Writes the planned steps of an undo or an import. Each transaction has the condition that its keys are still as the plan
-/// showed them. A step that must be skipped, for example because its key has changed, is reported, and the others continue.
+/// Writes the planned steps of an undo, an import, a copy or a rename. Each transaction has the condition that its keys are still
+/// as the plan showed them.
 /// </summary>
 /// <param name="newLeaseTtl">The TTL of a new lease for the keys whose lease has ended; null for no lease.</param>
 /// <param name="report">Gets each step when it is done, with an action that tells whether it was written or skipped.</param>
@@ -18,6 +18,12 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     private long _maxBytes = 1 << 20;
 
     /// <summary>
+    /// Whether a step that cannot be written, for example because its key has changed, ends the work with a
+    /// <see cref="PlanStoppedException"/>. Otherwise that step is reported as skipped, and the others continue.
+    /// </summary>
+    public bool IsStrict { get; init; }
+
+    /// <summary>
     /// The ID of the lease that was granted for the keys whose own lease has ended; 0 if none has been granted.
     /// </summary>
     public long NewLease { get; private set; }
@@ -26,15 +32,57 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     public long LastRevision { get; private set; }
 
     /// <summary>The bytes that a step adds to a transaction.</summary>
-    public static long SizeOf(UndoStep step) => (2L * step.Key.Length) + (step.Then?.Value.Length ?? 0);
+    public static long SizeOf(UndoStep step) =>
+        (2L * step.Key.Length) + (step.Then?.Value.Length ?? 0) + (step.Guard?.Key.Length ?? 0);
+
+    /// <summary>Checks that the keys of the steps are still as the plan showed them. It writes nothing.</summary>
+    /// <exception cref="PlanStoppedException">One has changed.</exception>
+    public async Task CheckAsync(IEnumerable<UndoStep> steps, CancellationToken cancellation)
+    {
+        await foreach ((UndoStep step, KeyValue? now) in live.LookUpAsync(steps.ToAsyncEnumerable(), step => step.Key, SizeOf,
+            isKeysOnly: true, cancellation).ConfigureAwait(false))
+        {
+            if (now?.ModRevision != step.Now?.ModRevision)
+            {
+                throw PlanStoppedException.At(step);
+            }
+        }
+    }
+
+    /// <summary>Writes all steps in one transaction. Returns false, without a write, if it is too large.</summary>
+    /// <param name="condition">A further condition of the transaction; null for none.</param>
+    /// <exception cref="PlanStoppedException">A condition has failed, and nothing was written.</exception>
+    public async Task<bool> TryWriteAtOnceAsync(UndoStep[] steps, Compare? condition, CancellationToken cancellation)
+    {
+        TxnRequest request = ToRequest(steps);
+        request.Compare.AddRange(condition is null ? [] : [condition]);
+        TxnResponse response;
+        try
+        {
+            response = await live.CommitAsync(request, cancellation).ConfigureAwait(false);
+        }
+        catch (EtcdException error) when (IsTooLarge(error) || error.Kind == EtcdErrorKind.TooManyOperations)
+        {
+            return false;
+        }
+
+        if (!response.Succeeded && !await live.LookUpAsync(steps.ToAsyncEnumerable(), step => step.Key, SizeOf, isKeysOnly: false,
+            cancellation).AllAsync(each => IsDone(each.Item, each.Now), cancellation).ConfigureAwait(false))
+        {
+            throw PlanStoppedException.Changed();
+        }
+
+        Array.ForEach(steps, report);
+        return true;
+    }
 
     /// <exception cref="EtcdException">The cluster refused a write or is unavailable. Earlier steps stay written.</exception>
-    public async Task WriteAsync(IEnumerable<UndoStep> steps, CancellationToken cancellation)
+    public async Task WriteAsync(IAsyncEnumerable<UndoStep> steps, CancellationToken cancellation)
     {
         List<UndoStep> batch = [];
         long bytes = 0;
         bool wasAlone = false;
-        foreach (UndoStep step in steps)
+        await foreach (UndoStep step in steps.ConfigureAwait(false))
         {
             // A Kubernetes object gets a transaction, and thus a revision, of its own. After an interruption, a watcher of
             // Kubernetes resumes behind the revision of its last event, and would miss any further object of that revision.
@@ -120,6 +168,18 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     private long LeaseOf(UndoStep step) => step.HasLeaseEnded ? NewLease : step.Then?.Lease ?? 0;
 
     /// <summary>
+    /// Whether a key has the state that its step gives it. If the response to a transaction was lost, it was sent again, and then
+    /// failed because of its first write. Such a key therefore counts as written.
+    /// </summary>
+    private bool IsDone(UndoStep step, KeyValue? now) => now?.Value == step.Then?.Value && (now?.Lease ?? 0) == LeaseOf(step);
+
+    private void Skip(UndoStep step, UndoAction reason)
+    {
+        UndoStep skipped = step with { Action = reason };
+        report(IsStrict ? throw PlanStoppedException.At(skipped) : skipped);
+    }
+
+    /// <summary>
     /// Writes a batch in one transaction. If that fails, it calls itself only with fewer steps, so the recursion ends.
     /// </summary>
     private async Task WriteBatchAsync(UndoStep[] batch, CancellationToken cancellation)
@@ -173,10 +233,15 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
             return;
         }
 
-        // A condition has failed, so the steps whose keys have changed are dropped. There may seem to be none: if somebody has
-        // created a missing key and deleted it again, its condition holds once more. The batch is then split, so that the retries
-        // still end.
+        // A condition has failed, so the steps whose keys have changed are dropped. There may seem to be none: a guard may have
+        // changed, or somebody has created a missing key and deleted it again, so that its condition holds once more. The batch
+        // then ends the work or is split, so that the retries still end.
         UndoStep[] rest = await RemoveChangedAsync(batch, cancellation).ConfigureAwait(false);
+        if (IsStrict && rest.Length == batch.Length)
+        {
+            throw PlanStoppedException.Changed();
+        }
+
         await (rest.Length < batch.Length ? WriteBatchAsync(rest, cancellation)
             : SplitAsync(batch, UndoAction.SkipChanged, cancellation)).ConfigureAwait(false);
     }
@@ -186,7 +251,7 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     {
         if (batch is [var only])
         {
-            report(only with { Action = reason });
+            Skip(only, reason);
             return;
         }
 
@@ -195,51 +260,51 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
         await WriteBatchAsync(batch[half..], cancellation).ConfigureAwait(false);
     }
 
-    /// <summary>Reports the steps whose condition does not hold, and returns the others.</summary>
+    /// <summary>Reports the steps whose keys have changed, and returns the others.</summary>
     private async Task<UndoStep[]> RemoveChangedAsync(UndoStep[] batch, CancellationToken cancellation)
     {
-        var read = new TxnRequest();
-        read.Success.AddRange(batch.Select(step => new RequestOp { RequestRange = new() { Key = step.Key, KeysOnly = true } }));
-        TxnResponse found = await live.CommitAsync(read, cancellation).ConfigureAwait(false);
-        List<UndoStep> rest = [];
-        foreach ((UndoStep step, ResponseOp answer) in batch.Zip(found.Responses))
+        List<UndoStep> rest = [], done = [], changed = [];
+        await foreach ((UndoStep step, KeyValue? now) in live.LookUpAsync(batch.ToAsyncEnumerable(), step => step.Key, SizeOf,
+            isKeysOnly: false, cancellation).ConfigureAwait(false))
         {
-            if (answer.ResponseRange.Kvs.FirstOrDefault()?.ModRevision == step.Now?.ModRevision)
-            {
-                rest.Add(step);
-                continue;
-            }
-
-            // The change may be our own: if the response to the transaction was lost, it was sent again, and then failed because
-            // of its first write. A key that has the planned state therefore counts as written.
-            KeyValue? now = await live.ReadKeyAsync(step.Key, 0, cancellation).ConfigureAwait(false);
-            bool isDone = now?.Value == step.Then?.Value && (now?.Lease ?? 0) == LeaseOf(step);
-            LastRevision = isDone ? Math.Max(found.Header.Revision, now?.ModRevision ?? 0) : LastRevision;
-            report(isDone ? step : step with { Action = UndoAction.SkipChanged });
+            List<UndoStep> ifChanged = IsDone(step, now) ? done : changed;
+            (now?.ModRevision == step.Now?.ModRevision ? rest : ifChanged).Add(step);
         }
 
+        LastRevision = done.Count > 0 ? live.LastRevision : LastRevision;
+        done.ForEach(report);
+        changed.ForEach(step => Skip(step, UndoAction.SkipChanged));
         return [.. rest];
     }
 
     private TxnRequest ToRequest(UndoStep[] batch)
     {
         var request = new TxnRequest();
+        HashSet<ByteString> compared = [];
         foreach (UndoStep step in batch)
         {
-            // The condition is that the key has not changed since the plan was made. For a key that does not exist, the
-            // comparison sees the modification revision 0.
             ByteString key = step.Key;
-            request.Compare.Add(new Compare
+            RequireUnchanged(key, step.Now);
+            if (step.Guard is { } guard)
             {
-                Key = key,
-                Target = Compare.Types.CompareTarget.Mod,
-                ModRevision = step.Now?.ModRevision ?? 0,
-            });
+                RequireUnchanged(guard.Key, guard);
+            }
+
             request.Success.Add(step.Then is { } then
                 ? new RequestOp { RequestPut = new PutRequest { Key = key, Value = then.Value, Lease = LeaseOf(step) } }
                 : new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = key } });
         }
 
         return request;
+
+        // For a key that does not exist, the comparison sees the modification revision 0.
+        void RequireUnchanged(ByteString key, KeyValue? planned)
+        {
+            if (compared.Add(key))
+            {
+                request.Compare.Add(
+                    new Compare { Key = key, Target = Compare.Types.CompareTarget.Mod, ModRevision = planned?.ModRevision ?? 0 });
+            }
+        }
     }
 }

@@ -1,5 +1,7 @@
 using System.IO.Pipelines;
 using System.Text;
+using Quorate.Client;
+using Quorate.Testing;
 using Quorate.WebConsole;
 
 namespace Quorate.Backup.Tests.Undo;
@@ -69,6 +71,17 @@ public sealed class ConsoleUndoTests
     {
         await using UndoCluster cluster = await UndoCluster.StartAsync();
         Assert.Matches($"\"code\":3,.*{reason}", await CallAsync(cluster, "import/plan", Body(request)));
+    }
+
+    [Fact]
+    public async Task The_page_of_limits_has_the_refusals_of_another_member()
+    {
+        await using EtcdTestCluster members = await EtcdTestCluster.StartAsync(members: 2);
+        await using UndoCluster first = new(members.Connect(options => options with { Endpoints = [options.Endpoints[0]] }));
+        EtcdClient second = members.Connect(options => options with { Endpoints = [options.Endpoints[1]] });
+        await second.SetLimitAsync(LimitKind.Keys, "/", 0);
+        await Assert.ThrowsAnyAsync<EtcdException>(() => second.PutAsync("/a", ""));
+        Assert.Contains("\"refusals\":1}],\"notes\":[]", await CallAsync(first, "limits", Body("{}")), StringComparison.Ordinal);
     }
 
     private static MemoryStream Body(string json) => new(Encoding.UTF8.GetBytes(json));

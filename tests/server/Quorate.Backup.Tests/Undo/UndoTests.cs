@@ -1,3 +1,4 @@
+using System.Text;
 using System.Text.Json;
 using Quorate.Client;
 using Quorate.CommandLine;
@@ -182,12 +183,13 @@ public sealed class UndoTests
     }
 
     [Fact]
-    public async Task A_dry_run_of_undo_prints_only_the_differing_part_of_long_old_and_new_values()
+    public async Task A_dry_run_of_undo_prints_only_the_differing_part_of_long_binary_values()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         string same = new('x', 100);
-        await etcd.PutAsync($"/p/a={same}good", $"/p/a={same}bad");
-        Assert.Contains($"...\"{same[..20]}bad\" (103 B) -> ...\"{same[..20]}good\" (104 B)",
+        await etcd.Client.PutAsync("/p/a", (byte[])[0xff, .. Encoding.UTF8.GetBytes($"{same}good")]);
+        await etcd.Client.PutAsync("/p/a", (byte[])[0xff, .. Encoding.UTF8.GetBytes($"{same}bad")]);
+        Assert.Contains($"...\"{same[..20]}bad\" (104 B) -> ...\"{same[..20]}good\" (105 B)",
             await etcd.OutputAsync("undo", "/p/", "--revision=2", "--dry-run"));
     }
 

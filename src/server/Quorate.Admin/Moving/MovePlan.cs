@@ -1,0 +1,64 @@
+using System.Text;
+using Quorate.Admin.Undo;
+
+namespace Quorate.Admin.Moving;
+
+/// <summary>The totals of a copy or a rename, and what the user should know before agreeing to it.</summary>
+/// <param name="revision">Keys that are written after this revision stop the work.</param>
+internal sealed class MovePlan(KeyMove move, long revision)
+{
+    /// <summary>A transaction with two conditions for each key, and one for their prefix, fits etcd's default limits.</summary>
+    private const int MaxKeysAtOnce = 63;
+    private const int MaxBytesAtOnce = 1_000_000;
+
+    private long _bytes;
+    private long _leased;
+    private long _lostLeases;
+    private bool _hasKubernetesObjects;
+
+    public long Revision => revision;
+
+    public long Count { get; private set; }
+
+    /// <summary>The number of destinations that exist, and get another value or lease.</summary>
+    public long Overwritten { get; private set; }
+
+    /// <summary>The number of destinations that are right already.</summary>
+    public long Copied { get; private set; }
+
+    /// <summary>Whether all keys fit into one transaction, unless the cluster has lower limits than usual.</summary>
+    public bool FitsTransaction => Count == 1 || (Count <= MaxKeysAtOnce && _bytes <= MaxBytesAtOnce);
+
+    /// <summary>The reasons, if any, for which the writes would stop halfway.</summary>
+    public IReadOnlyList<string> Obstacles { get; set; } = [];
+
+    public void Add(MovedKey key)
+    {
+        Count++;
+        Copied += key.IsCopied ? 1 : 0;
+        Overwritten += key is { IsCopied: false, Now: not null } ? 1 : 0;
+        _bytes += UndoWriter.SizeOf(key.Copy) + key.Source.Key.Length;
+        _leased += key.Source.Lease == 0 ? 0 : 1;
+        _lostLeases += key.Now is { Lease: not 0 and var lease } && lease != key.Then.Lease ? 1 : 0;
+        _hasKubernetesObjects = _hasKubernetesObjects || KubernetesKeys.Contain(key.Copy) || KubernetesKeys.Contain(key.Deletion);
+    }
+
+    public IEnumerable<string> Notes()
+    {
+        string name = Encoding.UTF8.GetString(move.To.Span);
+        (bool Applies, string Text)[] notes =
+        [
+            (Copied > 0, $"Copies that are there already: {Copied}."),
+            (name != name.Trim(), "The new name begins or ends with a space."),
+            (_leased > 0, $"Keys with a lease: {_leased}. "
+                + (move.IsRename ? "They keep it." : "Their copies have none, and do not expire.")),
+            (_lostLeases > 0, $"Overwritten keys that lose their lease: {_lostLeases}. They may be locks or registrations."),
+            (_hasKubernetesObjects, "These keys belong to Kubernetes, which cannot use an object under another name."),
+        ];
+        return notes.Where(note => note.Applies).Select(note => note.Text);
+    }
+
+    public string DescribeTransactions(bool isAtOnce) => isAtOnce ? "This is one transaction."
+        : "This takes several transactions. "
+            + (move.IsRename ? "All keys are copied and verified before the first is deleted." : "The copies appear gradually.");
+}
