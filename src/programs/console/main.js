@@ -1,8 +1,9 @@
-import { addressFault, ApiError, call, observer, refreshSession, session } from './parts/api.js';
+import { addressFault, ApiError, refreshSession } from './parts/api.js';
 import { fill, h } from './parts/dom.js';
-import { faultView, outageView } from './parts/fault.js';
+import { clearGaps, faultView, optional } from './parts/fault.js';
 import { clusterView, identify } from './parts/identity.js';
-import { notify, ask } from './parts/notice.js';
+import { beginPage, drawAccount } from './parts/login.js';
+import { dismissDialogs, notify } from './parts/notice.js';
 import { here, link } from './parts/route.js';
 
 /**
@@ -42,7 +43,9 @@ async function draw() {
   const known = views[place.view] ?? views.members;
   leaving.abort();
   leaving = new AbortController();
-  wasDeclined = false;
+  dismissDialogs();
+  clearGaps();
+  beginPage();
   const { signal } = leaving;
   const current = known.under ?? (views[place.view] ? place.view : 'members');
   document.title = `${known.title} – Quorate console`;
@@ -53,7 +56,7 @@ async function draw() {
       .map(([name, each]) => h('a', { href: link(name), 'aria-current': name === current && 'page' }, each.title)),
   );
   document.querySelector('#nav [aria-current=page]')?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
-  const [{ view }] = await Promise.all([known.load(), refreshSession()]);
+  const [{ view }] = await Promise.all([known.load(), optional('your rights', refreshSession())]);
   drawAccount();
   void identify().then(() => fill(/** @type {HTMLElement} */ (document.getElementById('cluster')), clusterView()));
   if (signal.aborted) {
@@ -73,86 +76,6 @@ async function draw() {
   }
 }
 
-function drawAccount() {
-  fill(
-    /** @type {HTMLElement} */ (document.getElementById('account')),
-    session.user
-      ? [h('span', {}, session.user), session.canLogIn && h('button', { onclick: logOut }, 'Log out')]
-      : hasUsers && h('button', { class: 'plain', onclick: logIn }, 'Log in'),
-  );
-}
-
-/**
- * Whether a call has been refused for lack of a login. The page does not ask the cluster whether authentication is on, because
- * that call writes to the Raft log.
- */
-let hasUsers = false;
-
-function logOut() {
-  session.user = session.token = '';
-  draw();
-}
-
-let isAsking = false;
-
-/** A user who closes the login is asked again on the next page, not on the same one. */
-let wasDeclined = false;
-
-/** The page that wanted a login while the dialog was still open for the page before it. */
-let waiting = leaving;
-
-async function logIn() {
-  if (isAsking) {
-    waiting = leaving;
-    return;
-  }
-
-  isAsking = true;
-  const asking = leaving;
-  hasUsers = true;
-  const name = h('input', { name: 'name', autocomplete: 'username', required: true, autofocus: true });
-  const password = h('input', { name: 'password', type: 'password', autocomplete: 'current-password' });
-  const fault = h('p', { class: 'fault', role: 'alert' });
-  const isDone = await ask('Log in', (/** @type {(result: boolean | null) => void} */ close) => {
-    const submit = async (/** @type {Event} */ event) => {
-      event.preventDefault();
-      try {
-        const { token } = await call('/v3/auth/authenticate', { name: name.value, password: password.value });
-        session.user = name.value;
-        session.token = token;
-        close(true);
-        draw();
-      } catch (error) {
-        fill(fault, /** @type {Error} */ (error).message);
-      }
-    };
-    return [
-      h(
-        'form',
-        { onsubmit: submit },
-        outageView(),
-        h('label', {}, 'User', name),
-        h('label', {}, 'Password', password),
-        location.protocol === 'https:' && h('p', { class: 'about' }, 'To be the user of a certificate, run etcdctl console.'),
-        fault,
-        h(
-          'div',
-          { class: 'buttons' },
-          h('button', { type: 'button', onclick: () => close(null) }, 'Cancel'),
-          h('button', { class: 'main' }, 'Log in'),
-        ),
-      ),
-    ];
-  });
-  isAsking = false;
-  wasDeclined = !isDone && asking === leaving;
-  drawAccount();
-  if (!isDone && !wasDeclined && waiting === leaving) {
-    await logIn();
-  }
-}
-
-observer.onLoginWanted = () => wasDeclined || !session.canLogIn || logIn();
 addEventListener('hashchange', draw);
 document.querySelector('.skip')?.addEventListener('click', (event) => {
   // Following this link would change the address, and "#main" names no view.

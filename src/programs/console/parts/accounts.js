@@ -1,5 +1,6 @@
 import { call, session } from './api.js';
 import { compare, endOfPrefix, fromParameter, showText, toBase64, toBytes } from './bytes.js';
+import { administer } from './cluster.js';
 import { told } from './command.js';
 import { choice, h } from './dom.js';
 import { askForm } from './form.js';
@@ -45,8 +46,7 @@ export class AccountEditor {
   /** @param {string} name */
   async setPassword(name) {
     const password = passwordFields();
-    const note = h('p', { class: 'about' }, 'A user who was added without a password stays without one.');
-    await askForm(`Set the password of ${showText(name)}`, [password.element, note], { action: 'Set it' }, async () => {
+    await askForm(`Set the password of ${showText(name)}`, [password.element], { action: 'Set it' }, async () => {
       const request = { name, password: password.read() };
       const isOwn = this.isEnforced && name === session.user;
       const next = session.canLogIn ? 'log in again' : 'start etcdctl console again';
@@ -55,7 +55,17 @@ export class AccountEditor {
         return false;
       }
 
-      return this.change('user/changepw', request, ['user', 'passwd', toBytes(name)], `Set the password of ${name}.`);
+      // etcd reports success for a user without a password too. Only a login tells, and only while authentication is on.
+      const verify = () =>
+        call('/v3/auth/authenticate', request).then(
+          () => '',
+          ({ message }) =>
+            /not enabled/.test(message)
+              ? `${name} has the new password, unless it was added without one. Only a login could tell.`
+              : `${name} cannot log in with the new password: ${message}`,
+        );
+      const words = ['user', 'passwd', toBytes(name)];
+      return this.change('user/changepw', request, words, `Set the password of ${name}.`, isOwn ? undefined : verify);
     });
   }
 
@@ -121,12 +131,17 @@ export class AccountEditor {
       const wanted = { role, reads: access.value !== 'write', writes: access.value !== 'read', ...keys.read() };
 
       // A grant replaces the role's permission for the same range, and so can take access away.
-      const { permissions } = await readPermissions(closed);
+      const findWider = async () =>
+        (await readPermissions(closed)).permissions.find(
+          ({ role: owner, key, end, reads, writes }) =>
+            owner === role &&
+            !compare(key, wanted.key) &&
+            !compare(end, wanted.end) &&
+            (reads > wanted.reads || writes > wanted.writes),
+        );
+      const old = await findWider();
       closed.throwIfAborted();
-      const old = permissions.find(
-        (each) => each.role === role && !compare(each.key, wanted.key) && !compare(each.end, wanted.end),
-      );
-      if (old && ((old.reads && !wanted.reads) || (old.writes && !wanted.writes))) {
+      if (old) {
         const loss = `The role may now ${verbsOf(old)} ${nameOf(old)}, and will then only ${verbsOf(wanted)} there.`;
         if (!(await confirm('Replace this permission?', 'Replace', h('p', {}, loss)))) {
           return false;
@@ -135,7 +150,11 @@ export class AccountEditor {
 
       const perm = { permType: access.value.toUpperCase(), ...toRange(wanted) };
       const words = ['role', 'grant-permission', toBytes(role), toBytes(access.value), ...rangeWords(wanted)];
-      return this.change('role/grant', { name: role, perm }, words, `${role} may ${verbsOf(wanted)} ${nameOf(wanted)}`);
+
+      // If two permissions of a role begin at the same key, etcd may add the grant beside the old one.
+      const verify = async () =>
+        old && (await findWider()) ? `${role} may still ${verbsOf(old)} ${nameOf(old)}. Revoke that, and grant it anew.` : '';
+      return this.change('role/grant', { name: role, perm }, words, `${role} may ${verbsOf(wanted)} ${nameOf(wanted)}`, verify);
     });
   }
 
@@ -195,11 +214,13 @@ export class AccountEditor {
    * @param {object} request
    * @param {import('./command.js').Word[]} words
    * @param {string} notice
+   * @param {() => Promise<string>} [verify] Says what is wrong if the cluster may have reported success without an effect.
    */
-  async change(path, request, words, notice) {
-    await call(`/v3/auth/${path}`, request);
+  async change(path, request, words, notice, verify) {
+    await administer(() => call(`/v3/auth/${path}`, request));
     told(...words);
-    notify(notice);
+    const doubt = await verify?.();
+    notify(doubt || notice, doubt ? 'error' : 'done');
     this.refresh();
     return true;
   }

@@ -12,8 +12,16 @@ import { fromBase64, toBase64 } from './bytes.js';
  * @property {string} lease The lease's id, a decimal number; "0" for none.
  */
 
-/** The gRPC status code of a call for which the user lacks the rights. */
+/** gRPC's status codes. */
 export const PERMISSION_DENIED = 7;
+export const UNAVAILABLE = 14;
+const UNAUTHENTICATED = 16;
+
+/** How often a request is sent if its token is refused. With JWTs, each change of users or roles ends even a fresh token. */
+const ATTEMPTS = 3;
+
+/** If a new token is of no use at some other member, this long passes before the page logs in for such a member again. */
+const FUTILE_MS = 60_000;
 
 /** An error that the member answered, or that kept the call from reaching it. */
 export class ApiError extends Error {
@@ -26,12 +34,19 @@ export class ApiError extends Error {
     super(message);
     this.code = code;
     this.isUnsent = isUnsent;
+    /** Whether the refusal is from a member whose response the page can do without. The user is then not asked to log in. */
+    this.isMinor = false;
+  }
+
+  /** Another attempt would only cost an audit record or a password hash. */
+  get isRefusedLogin() {
+    return this.wantsLogin || this.message.includes('authentication failed');
   }
 
   /** The member wants a login, or another one. */
   get wantsLogin() {
     return (
-      this.code === 16 ||
+      this.code === UNAUTHENTICATED ||
       /invalid auth token|user name is empty|revision of auth store is old|token is not provided/.test(this.message)
     );
   }
@@ -56,12 +71,13 @@ export const host = new URL(named && !addressFault ? named : '..', location.href
 const { origin } = new URL(host);
 
 /**
- * The user who is logged in, and what the host has said about the session. The token is stored only here, so it is gone when the
- * page is closed.
+ * The user who is logged in, and what the host has said about the session. The token and the password are stored only here, so they
+ * are gone when the page is closed.
  */
 export const session = {
   user: '',
   token: '',
+  password: /** @type {string | null} */ (null),
   isRoot: false,
   lacksLeader: false,
   /** False if the host has the credentials. */
@@ -75,20 +91,88 @@ export const session = {
   flags: /** @type {string[]} */ ([]),
 };
 
-/** Asks the host about the session. If that fails, the calls of the view say why. */
+/** Asks the host about the session. */
 export async function refreshSession() {
-  const { token } = session;
+  const { user } = session;
 
   // Without the routes, all buttons are offered, and the member refuses what the user may not do.
-  const found = await backend('session').catch(() => (session.hasRoutes ? {} : { isRoot: true }));
-  Object.assign(session, token === session.token ? found : {});
+  const found = await backend('session').catch((error) => (session.hasRoutes ? Promise.reject(error) : { isRoot: true }));
+  Object.assign(session, user === session.user ? found : {});
 }
 
-/** Called when a request is refused for lack of a login. main.js sets it to open the dialog. */
 export const observer = {
-  /** @type {() => void} */
-  onLoginWanted: () => {},
+  /** @type {() => Promise<boolean>} Opens the dialog for a login, and tells whether there is one now. main.js sets it. */
+  askForLogin: async () => false,
 };
+
+/** @type {(name: string, password: string) => Promise<void>} */
+export async function logIn(name, password) {
+  const { token } = await (await send('/v3/auth/authenticate', requestOf({ name, password }))).json();
+  Object.assign(session, { user: name, token, password });
+}
+
+/** @type {Promise<boolean> | null} All requests that are refused at the same time share one login. */
+let renewal = null;
+let futileUntil = 0;
+
+/** Logs in with the password of the last login. Returns false if there is none, or it no longer holds. */
+function renewLogin() {
+  const { user, password } = session;
+  const forget = (/** @type {ApiError} */ error) => {
+    if (!error.isRefusedLogin) {
+      throw error;
+    }
+
+    Object.assign(session, { token: '', password: null });
+    return false;
+  };
+  return (
+    password !== null &&
+    (renewal ??= logIn(user, password)
+      .then(() => true, forget)
+      .finally(() => (renewal = null)))
+  );
+}
+
+/**
+ * Makes a request. If its token is refused, the page logs in again, or asks the user to, and repeats it. That is safe for writes
+ * too, because a member checks the token before it does anything. Every request of the pages goes through here.
+ *
+ * @template T
+ * @param {() => Promise<T>} request
+ * @returns {Promise<T>}
+ */
+export async function withLogin(request) {
+  for (let attempt = 1; ; attempt++) {
+    const { token } = session;
+    try {
+      return await request();
+    } catch (error) {
+      if (!(error instanceof ApiError && error.wantsLogin)) {
+        throw error;
+      }
+
+      // `etcdctl console` has the password, and gets a new token by itself. So may another request have done.
+      const isRenewed = () => !session.canLogIn || (session.token !== '' && session.token !== token);
+      const isPaused = error.isMinor && performance.now() < futileUntil;
+      const renew = async () => isRenewed() || (await renewLogin()) || (!error.isMinor && (await observer.askForLogin()));
+      if (attempt === ATTEMPTS || isPaused || !(await renew().catch((reason) => !error.isMinor && Promise.reject(reason)))) {
+        futileUntil = error.isMinor && !isPaused && session.token ? performance.now() + FUTILE_MS : futileUntil;
+        throw error;
+      }
+    }
+  }
+}
+
+/**
+ * For `catch`: replaces the errors that are an answer, and lets all others through.
+ *
+ * @template T
+ * @param {RegExp} expected
+ * @param {T} value
+ * @returns {(error: Error) => T | Promise<never>}
+ */
+export const ifError = (expected, value) => (error) => (expected.test(error.message) ? value : Promise.reject(error));
 
 /** @typedef {{ signal?: AbortSignal, maxBytes?: number }} CallOptions A longer response fails with RESOURCE_EXHAUSTED. */
 
@@ -128,26 +212,14 @@ async function readAtMost(response, maxBytes) {
  * @param {CallOptions} options
  * @returns {Promise<Response>} A successful one, whose body is not read yet.
  */
-export async function post(path, body, { signal }) {
-  const { token } = session;
-  /** @type {Response} */
-  let response;
-  try {
-    response = await fetch(host + path, { ...requestOf(body), signal });
-  } catch (error) {
-    if (signal?.aborted) {
-      throw error;
-    }
+export const post = (path, body, { signal }) => withLogin(() => send(path, { ...requestOf(body), signal }));
 
-    throw new ApiError(`${origin} does not answer`, 14);
-  }
-
-  if (response.ok) {
-    return response;
-  }
-
-  const error = errorOf(await response.text(), response.status);
-  throw path === '/v3/auth/authenticate' ? error : noticed(error, token);
+/** @type {(path: string, request: RequestInit) => Promise<Response>} */
+async function send(path, request) {
+  const response = await fetch(host + path, request).catch((error) =>
+    Promise.reject(request.signal?.aborted ? error : new ApiError(`${origin} does not answer`, UNAVAILABLE)),
+  );
+  return response.ok ? response : Promise.reject(errorOf(await response.text(), response.status));
 }
 
 /** @type {(body: object) => RequestInit} */
@@ -158,28 +230,37 @@ export const requestOf = (body) => ({
 });
 
 /**
- * @param {ApiError} error
- * @param {string} token That of the request. Its refusal may arrive after a new login.
- */
-function noticed(error, token) {
-  if (error.wantsLogin && token === session.token) {
-    observer.onLoginWanted();
-  }
-
-  return error;
-}
-
-/**
  * Calls one of the host's ConsoleRoutes, which run the code of the commands. The signal also ends their work.
  *
  * @param {string} name
  * @param {object} [body]
- * @param {{ signal?: AbortSignal, onProgress?: (progress: any) => void }} [options]
+ * @param {{ signal?: AbortSignal, onProgress?: (progress: any) => void, onRetry?: () => void }} [options] After a new login, the
+ *   route and its progress begin again.
  * @returns {Promise<any>}
  */
-export async function backend(name, body = {}, { signal, onProgress } = {}) {
-  const { token } = session;
-  const response = await post(`/quorate/console/${name}`, body, { signal }).catch((error) => {
+export function backend(name, body = {}, options = {}) {
+  let attempts = 0;
+  /** @type {any} What the other members have answered, if one has refused the token. */
+  let partial;
+  return withLogin(async () => {
+    if (attempts++) {
+      options.onRetry?.();
+    }
+
+    partial = undefined;
+    const result = await runRoute(name, body, options);
+    if (result.isTokenRefused && session.token && !result.lacksLeader) {
+      partial = result;
+      throw Object.assign(new ApiError('invalid auth token', UNAUTHENTICATED), { isMinor: true });
+    }
+
+    return result;
+  }).catch((error) => partial ?? Promise.reject(error));
+}
+
+/** @type {typeof backend} */
+async function runRoute(name, body = {}, { signal, onProgress } = {}) {
+  const response = await send(`/quorate/console/${name}`, { ...requestOf(body), signal }).catch((error) => {
     if (isStatic && error.code === 5) {
       session.hasRoutes = false;
       throw new ApiError(`with this member, that needs etcdctl console --endpoints=${origin}`, 12);
@@ -192,7 +273,7 @@ export async function backend(name, body = {}, { signal, onProgress } = {}) {
   for (;;) {
     const piece = await reader?.read().catch(() => signal?.throwIfAborted());
     if (!piece?.value) {
-      throw new ApiError(`the connection to ${origin} has ended`, 14);
+      throw new ApiError(`the connection to ${origin} has ended`, UNAVAILABLE);
     }
 
     const lines = (rest + piece.value).split('\n');
@@ -200,7 +281,7 @@ export async function backend(name, body = {}, { signal, onProgress } = {}) {
     for (const line of lines.filter(Boolean)) {
       const { result, error, progress } = JSON.parse(line);
       if (error) {
-        throw noticed(new ApiError(error.message, error.code, error.unsent), token);
+        throw new ApiError(error.message, error.code, error.unsent);
       }
 
       if (result) {
@@ -219,69 +300,24 @@ export async function backend(name, body = {}, { signal, onProgress } = {}) {
 export function errorOf(text, status) {
   try {
     const { message, error, code } = JSON.parse(text);
-    return new ApiError(message ?? error?.message ?? error ?? text, code ?? error?.code ?? 2);
+    return new ApiError(message ?? error?.message ?? error ?? text, code ?? error?.code ?? error?.grpc_code ?? 2);
   } catch {
-    return new ApiError(text.trim() || `HTTP status ${status}`, status === 404 ? 5 : 2);
+    return new ApiError(text.trim() || `HTTP status ${status}`, { 401: UNAUTHENTICATED, 404: 5 }[status] ?? 2);
   }
 }
 
 /**
- * Fetches a document that only Quorate's members serve, such as the times of revisions. Returns null if it is not available.
+ * Fetches a document such as the metrics, or the times of revisions, which only Quorate's members serve.
  *
  * @param {string} path
  * @param {AbortSignal} [signal]
- * @returns {Promise<any>}
+ * @returns {Promise<string | null>} Null if the member has no such document.
  */
-export async function extra(path, signal) {
-  const { token } = session;
-  try {
-    const response = await fetch(host + path, { headers: token ? { authorization: token } : {}, signal });
-    if (response.status === 401 && token === session.token) {
-      observer.onLoginWanted();
-    }
-
-    return response.ok ? await response.json() : null;
-  } catch {
-    return null;
-  }
-}
-
-/**
- * Opens a stream over a WebSocket.
- *
- * @param {string} path
- * @param {object} request The first one.
- * @param {{ onMessage: (result: any) => void, onEnd: (reason: string) => void }} listeners
- * @returns {{ send: (request: object) => void, close: () => void }} What is sent before the stream is open is lost.
- */
-export function stream(path, request, { onMessage, onEnd }) {
-  // A script cannot set the headers of a WebSocket, so the token is sent as a subprotocol.
-  const socket = new WebSocket(host.replace(/^http/, 'ws') + path, session.token ? ['Bearer', session.token] : []);
-  let isClosed = false;
-  // Browsers do not tell why a handshake has failed.
-  const origin = `${location.protocol}//${location.hostname}:${location.port || (location.protocol === 'https:' ? 443 : 80)}`;
-  let reason = `no connection (behind a proxy that changes the Host header, the member needs --cors=${origin})`;
-  socket.onopen = () => {
-    reason = 'the connection ended';
-    socket.send(JSON.stringify(request));
-  };
-  socket.onmessage = ({ data }) => {
-    const answer = JSON.parse(data);
-    if (answer.error) {
-      reason = answer.error.message ?? answer.message;
-    } else if (!isClosed) {
-      onMessage(answer.result);
-    }
-  };
-  socket.onclose = () => isClosed || onEnd(reason);
-  return {
-    send: (more) => socket.readyState === WebSocket.OPEN && socket.send(JSON.stringify(more)),
-    close: () => {
-      isClosed = true;
-      socket.close();
-    },
-  };
-}
+export const readDocument = (path, signal) =>
+  withLogin(() => send(path, { headers: session.token ? { authorization: session.token } : {}, signal })).then(
+    (response) => response.text(),
+    (error) => (error.code === 5 ? null : Promise.reject(error)),
+  );
 
 /**
  * @param {any} pair As the gateway has it.

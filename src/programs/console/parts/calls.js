@@ -29,7 +29,7 @@ export const isUnsupported = (error) => error instanceof ApiError && error.code 
  * @param {HTMLElement} place
  * @param {Selection} selection
  * @param {{ signal: AbortSignal, isMinor?: boolean, whenNone?: string }} options `isMinor` means that the page is mainly about
- *   something else. `whenNone` replaces all notes if no call matches.
+ *   something else. `whenNone` is the text if no call matches.
  */
 export async function drawCalls(place, { key, isPrefix, user, kind, limit }, { signal, isMinor, whenNone }) {
   const end = isPrefix && key.length ? toBase64(endOfPrefix(key)) : '';
@@ -48,7 +48,7 @@ export async function drawCalls(place, { key, isPrefix, user, kind, limit }, { s
       { signal },
     );
     if (whenNone && !calls.length) {
-      fill(place, notesView([whenNone]));
+      fill(place, notesView([whenNone, ...notes]));
       return;
     }
 

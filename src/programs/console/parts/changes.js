@@ -1,9 +1,9 @@
 import { ApiError, backend, call, session } from './api.js';
-import { judgedMembers } from './cluster.js';
+import { administer, judgedMembers } from './cluster.js';
 import { copyable, quote, tell, told } from './command.js';
 import { addAtGateway, callMember } from './direct.js';
 import { fill, h } from './dom.js';
-import { ask, confirm, notify } from './notice.js';
+import { ask, confirm, inform, notify } from './notice.js';
 
 /**
  * What the page of members can change, with the dialogs for it.
@@ -14,7 +14,7 @@ import { ask, confirm, notify } from './notice.js';
 
 /** @param {Member} member */
 export async function promote(member) {
-  await call('/v3/cluster/member/promote', { ID: member.decimal });
+  await administer(() => call('/v3/cluster/member/promote', { ID: member.decimal }));
   told('member', 'promote', member.id);
   notify(`${member.name} votes now.`);
 }
@@ -42,24 +42,51 @@ export async function remove(member) {
   if (member.obstacle) {
     await inform(`${label} cannot be removed`, h('p', {}, member.obstacle));
   } else if (await confirm(`Remove ${label}?`, 'Remove', h('p', {}, effect))) {
-    await call('/v3/cluster/member/remove', { ID: member.decimal });
+    await administer(() => call('/v3/cluster/member/remove', { ID: member.decimal }));
     told('member', 'remove', member.id);
     notify(`${label} was removed.`);
   }
 }
 
+/** @type {(newcomer: Newcomer) => Promise<{ command: string[] }>} A member that waits to be started is not added again. */
+const addMember = (newcomer) => (session.hasRoutes ? backend('members/add', newcomer) : addAtGateway(newcomer));
+
 export async function add() {
-  const addFirst = async (/** @type {Newcomer} */ newcomer) => {
-    const added = await (session.hasRoutes ? backend('members/add', newcomer) : addAtGateway(newcomer));
+  const addNow = async (/** @type {Newcomer} */ newcomer) => {
+    const voters = (await judgedMembers()).list.filter((each) => !each.isLearner);
+    const stops = !newcomer.isLearner && 2 * voters.filter((each) => each.isUp).length <= voters.length + 1;
+    const risk =
+      'A new voter counts for the quorum at once, so the cluster serves nothing until it runs. A learner stops nothing.';
+    if (stops && !(await confirm(`Stop the cluster until ${newcomer.name} runs?`, 'Add it and stop', h('p', {}, risk)))) {
+      throw new Error('Nothing was added.');
+    }
+
+    const added = await administer(() => addMember(newcomer));
     told('member', 'add', newcomer.name, `--peer-urls=${newcomer.peerUrl}`, ...(newcomer.isLearner ? ['--learner'] : []));
     return added;
   };
-  const start = await (session.hasRoutes
-    ? askForNewcomer('Add a member', 'A new member adds itself, gets all data, and then votes.', '', {
-        'Show the command': (newcomer) => backend('members/join', newcomer),
-        'Add it for Go’s etcd': addFirst,
-      })
-    : askForNewcomer('Add a member', 'Unless it is a learner, it counts for the quorum at once.', '', { Add: addFirst }));
+  const ways =
+    'With “Show the command”, a member of Quorate adds itself, gets all data, and then votes. “Add it now” is for Go etcd, and ' +
+    'for a learner that you promote later.';
+  await showStart(
+    session.hasRoutes
+      ? askForNewcomer(
+          'Add a member',
+          ways,
+          {},
+          { 'Show the command': (each) => backend('members/join', each), 'Add it now': addNow },
+        )
+      : askForNewcomer('Add a member', 'Unless it is a learner, it counts for the quorum at once.', {}, { Add: addNow }),
+  );
+}
+
+/** @param {Member} member One that was added, and has not been started. The cluster does not know its name yet. */
+export const startCommand = ({ peerUrls: [peerUrl] }) =>
+  showStart(askForNewcomer('Start a member', 'It was added already.', { peerUrl }, { 'Show the command': addMember }));
+
+/** @param {Promise<{ name: string, command: string[] } | null>} answer */
+async function showStart(answer) {
+  const start = await answer;
   if (start) {
     await inform(
       `Start ${start.name} on its host`,
@@ -84,6 +111,7 @@ export async function replace(old) {
     ? `${old.name} stays until the new member votes. Then it is removed, and its process ends.`
     : `If ${old.name} stays down, it is removed first, and cannot come back with its data.`;
   const ended = new AbortController();
+  let isOver = false;
   const commands = h('div');
   const progress = h('p', { role: 'status' });
   const fault = h('p', { class: 'fault', role: 'alert' });
@@ -103,30 +131,23 @@ export async function replace(old) {
       fill(fault);
       told('member', 'replace', old.id, `--name=${name}`, ...(peerUrl ? [`--peer-urls=${peerUrl}`] : []));
       backend('members/replace', { ...newcomer, member: old.decimal }, { signal: ended.signal, onProgress }).then(
-        () => onProgress({ text: `${name} has replaced ${old.name}` }),
+        () => ((isOver = true), onProgress({ text: `${name} has replaced ${old.name}` })),
         (error) => {
           fill(fault, error.message);
           reject(error);
         },
       );
     });
-  if (await askForNewcomer(`Replace ${old.name}?`, effect, old.isUp ? '' : old.name, { Replace: begin })) {
+  if (await askForNewcomer(`Replace ${old.name}?`, effect, { name: old.isUp ? '' : old.name }, { Replace: begin })) {
     const hint = 'Closing this dialog stops the replacement. The command at the bottom of the page continues it.';
     await inform(`Replacing ${old.name}`, commands, h('p', {}, hint), progress, fault);
+    if (!isOver) {
+      notify(`The replacement of ${old.name} has stopped. etcdctl member replace continues it.`, 'error');
+    }
   }
 
   ended.abort();
 }
-
-/**
- * @param {string} title
- * @param {...import('./dom.js').Child} content
- */
-const inform = (title, ...content) =>
-  ask(title, (close) => [
-    ...content,
-    h('div', { class: 'buttons' }, h('button', { autofocus: true, onclick: () => close(null) }, 'Close')),
-  ]);
 
 /** @param {string[]} words Each flag after the first gets a line. */
 const commandView = (words) =>
@@ -146,26 +167,27 @@ const startView = (words) => [
  * @template {object} T
  * @param {string} title
  * @param {string} effect
- * @param {string} proposedName
+ * @param {{ name?: string, peerUrl?: string }} known A name is only proposed, and a peer URL is fixed.
  * @param {Record<string, (newcomer: Newcomer) => Promise<T>>} actions By their buttons.
  * @returns {Promise<(T & { name: string }) | null>}
  */
-function askForNewcomer(title, effect, proposedName, actions) {
+function askForNewcomer(title, effect, known, actions) {
   const name = h('input', {
     required: true,
     pattern: '(?!-)[^=,\\s]+',
     placeholder: 'etcd04',
     autofocus: true,
-    value: proposedName,
+    value: known.name ?? '',
   });
   const pattern = 'https?://.+:\\d+';
   const required = !session.hasRoutes;
   const optional = required ? '' : ' (optional)';
   const peer = h('input', { type: 'url', pattern, required, placeholder: 'http://192.168.10.117:2380' });
+  Object.assign(peer, known.peerUrl && { value: known.peerUrl, readOnly: true });
   const client = h('input', { type: 'url', pattern, required, placeholder: !required && 'the same host, one port lower' });
   const learner = h('input', { type: 'checkbox' });
   const asLearner = session.hasRoutes
-    ? 'with --join, it is a read replica and never votes; with Go’s etcd, you can promote it'
+    ? 'with “Add it now”, you can promote it; otherwise it is a read replica, and never votes'
     : 'it does not vote until you promote it';
   const fault = h('p', { class: 'fault', role: 'alert' });
   const isReplacement = 'Replace' in actions;
@@ -178,6 +200,10 @@ function askForNewcomer(title, effect, proposedName, actions) {
         close({ name: name.value, ...(await actions[event.submitter?.textContent ?? ''](newcomer)) });
       } catch (error) {
         fill(fault, /** @type {Error} */ (error).message);
+        if (!fault.isConnected) {
+          notify(fault.textContent, 'error');
+        }
+
         event.submitter?.toggleAttribute('disabled', false);
       }
     };
@@ -190,7 +216,7 @@ function askForNewcomer(title, effect, proposedName, actions) {
         h('label', {}, isReplacement ? 'Name of the new member' : 'Name', name),
         h('label', {}, `Peer URL${optional}`, peer),
         h('label', {}, `Client URL${optional}`, client),
-        !isReplacement && h('label', { class: 'check' }, learner, `As a learner: ${asLearner}`),
+        !isReplacement && !known.peerUrl && h('label', { class: 'check' }, learner, `As a learner: ${asLearner}`),
         fault,
         h(
           'div',

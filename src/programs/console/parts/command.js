@@ -60,7 +60,7 @@ export const toldPut = (key, value, keepsLease) => toldChange(putCommand(key, va
  * @param {Uint8Array} value
  * @param {string[]} flags
  */
-export function putCommand(key, value, flags) {
+function putCommand(key, value, flags) {
   const words = ['put', ...flags, key];
   if (value.length > LONGEST_VALUE) {
     return commandOf(words, { after: ' < FILE_WITH_THE_VALUE' });

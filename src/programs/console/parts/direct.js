@@ -1,4 +1,4 @@
-import { ApiError, backend, call, errorOf, host, isStatic, requestOf, session } from './api.js';
+import { ApiError, backend, call, errorOf, host, isStatic, requestOf, session, withLogin } from './api.js';
 import { toHexId } from './bytes.js';
 
 /**
@@ -72,17 +72,21 @@ export async function callMember(member, path, request = {}) {
 }
 
 /**
- * Adds a member, and returns the settings that `etcdctl member add` prints.
+ * Adds a member unless it waits to be started already, and returns the settings that `etcdctl member add` prints.
  *
  * @param {import('./changes.js').Newcomer} newcomer
  */
 export async function addAtGateway({ name, peerUrl, clientUrl, isLearner }) {
-  const others = await listAtGateway();
+  const all = await listAtGateway();
+  const others = all.filter((each) => each.name || !each.peerUrls.includes(peerUrl));
   if (others.some((each) => each.name === name)) {
     throw new ApiError(`The member ${name} has this name.`, 3);
   }
 
-  await call('/v3/cluster/member/add', { peerURLs: [peerUrl], isLearner });
+  if (others.length === all.length) {
+    await call('/v3/cluster/member/add', { peerURLs: [peerUrl], isLearner });
+  }
+
   const peers = others.flatMap((each) => each.peerUrls.map((url) => `${each.name || each.id}=${url}`));
   const flags = {
     '--name': name,
@@ -148,20 +152,18 @@ async function statusAt(url, member, all, timeout) {
   return status?.header?.member_id === member ? status : null;
 }
 
-/**
- * Never opens the login: a member that has started from a snapshot does not know earlier tokens.
- *
- * @type {(url: string, request: object, all: Listed[], timeout?: number) => Promise<any>}
- */
+/** @type {(url: string, request: object, all: Listed[], timeout?: number) => Promise<any>} */
 async function send(url, request, all, timeout) {
   const sender = isStatic ? window : await connectorFor(all);
-  const signal = timeout ? AbortSignal.timeout(timeout) : null;
-  const response = await sender.fetch(url, { ...requestOf(request), redirect: 'error', signal });
-  if (!response.ok) {
-    throw errorOf(await response.text(), response.status);
-  }
+  return withLogin(async () => {
+    const signal = timeout ? AbortSignal.timeout(timeout) : null;
+    const response = await sender.fetch(url, { ...requestOf(request), redirect: 'error', signal });
+    if (!response.ok) {
+      throw Object.assign(errorOf(await response.text(), response.status), { isMinor: true });
+    }
 
-  return response.json();
+    return response.json();
+  });
 }
 
 /**

@@ -115,15 +115,22 @@ export function whenSeen(element, callback, signal) {
   signal.addEventListener('abort', () => observer.disconnect());
 }
 
+/** @type {(signal: AbortSignal) => Promise<unknown>} Waits for a click on the page, or for its end. */
+export const nextClick = (signal) =>
+  new Promise((resolve) => {
+    document.getElementById('main')?.addEventListener('click', resolve, { once: true, signal });
+    signal.addEventListener('abort', resolve, { once: true });
+  });
+
 /**
  * Runs work at once and then at an interval, even after it has failed, but not while the page is hidden. Each pause is at least
  * as long as the work took, so that a slow cluster is asked less often. After an authentication error it waits for a click,
- * because each retry would cost an audit record or a password hash. A login needs no click, since it draws the page again.
+ * because each retry would cost an audit record or a password hash.
  *
  * @param {() => Promise<void>} work
  * @param {number} interval Milliseconds.
  * @param {AbortSignal} signal
- * @param {Element} [fault] Shows the error until the work succeeds again.
+ * @param {Element} fault Shows the error until the work succeeds again.
  */
 export async function repeat(work, interval, signal, fault) {
   while (!signal.aborted) {
@@ -133,16 +140,13 @@ export async function repeat(work, interval, signal, fault) {
         () => null,
         (reason) => reason,
       );
-      const isRefused = error?.wantsLogin || /authentication failed/.test(error?.message);
-      if (fault && !signal.aborted) {
+      const isRefused = error?.isRefusedLogin;
+      if (!signal.aborted) {
         fill(fault, error && `${error.message}. The page shows what was known last.`, isRefused && ' Click on it to retry.');
       }
 
       if (isRefused && !signal.aborted) {
-        await new Promise((resolve) => {
-          document.getElementById('main')?.addEventListener('click', resolve, { once: true, signal });
-          signal.addEventListener('abort', resolve, { once: true });
-        });
+        await nextClick(signal);
         continue;
       }
     }

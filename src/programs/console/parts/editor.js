@@ -1,12 +1,12 @@
-import { writeIfUnchanged } from './api.js';
+import { session, writeIfUnchanged } from './api.js';
 import { fromHex, showLines, toBase64, toBytes, toHex, toParameter, toText } from './bytes.js';
 import { toldPut } from './command.js';
 import { diffView } from './diff.js';
 import { fill, h } from './dom.js';
 import { findJsonError, formatJson, parseJson } from './json.js';
-import { ask, notify } from './notice.js';
+import { ask, notify, unfinished } from './notice.js';
 import { link, redraw } from './route.js';
-import { toLines, typeOf } from './values.js';
+import { typeOf } from './values.js';
 
 /** @typedef {import('./api.js').KeyValue} KeyValue */
 
@@ -19,6 +19,18 @@ import { toLines, typeOf } from './values.js';
 
 /** The characters that are shown on each side of an error. */
 const EXCERPT = 30;
+
+/** How an object or an array begins. A section of an INI file does not match. */
+const JSON_START = /^\s*(\{|\[\s*[[{"\d])/;
+
+/** @type {Map<string, { seen: KeyValue | null, form: Form }>} Edits that are neither saved nor cancelled, by user and key. */
+const drafts = new Map();
+
+/** @param {Uint8Array} key */
+const draftName = (key) => `${toHex(key)} ${session.user}`;
+
+/** @param {Uint8Array} key */
+export const hasDraft = (key) => drafts.has(draftName(key));
 
 /**
  * A value is edited as text only if the text field returns it unchanged. The field turns every line ending into \n, so a value
@@ -46,12 +58,18 @@ function formOf(value) {
 /**
  * @param {HTMLElement} place
  * @param {Uint8Array} key
- * @param {KeyValue | null} seen The value that the user starts from.
- * @param {Form} [form]
+ * @param {KeyValue | null} current The value to start from, unless an earlier edit of this key is continued.
+ * @param {AbortSignal} signal
  */
-export function drawEditor(place, key, seen, form = formOf(seen?.value ?? new Uint8Array())) {
+export function drawEditor(place, key, current, signal) {
+  const name = draftName(key);
+  const { seen, form } = drafts.get(name) ?? { seen: current, form: formOf(current?.value ?? new Uint8Array()) };
   const { text, title, toValue } = form;
-  const field = h('textarea', { rows: 16, spellcheck: false, dir: 'ltr', value: text });
+  const keep = () => (drafts.set(name, { seen, form: { ...form, text: field.value } }), unfinished.add(name));
+  const close = () => (drafts.delete(name), unfinished.delete(name), signal.aborted || reopen(key));
+  const field = h('textarea', { rows: 16, spellcheck: false, dir: 'ltr', value: text, oninput: keep });
+  const back = h('a', { href: link('key', { key: toParameter(key) }) }, 'Your edit is not saved yet. Return to it');
+  signal.addEventListener('abort', () => drafts.has(name) && notify(back));
   const fault = h('p', { class: 'fault', role: 'alert' });
   const save = async (/** @type {Event} */ event) => {
     event.preventDefault();
@@ -61,12 +79,15 @@ export function drawEditor(place, key, seen, form = formOf(seen?.value ?? new Ui
       return;
     }
 
-    if (seen && typeOf(seen.value) === 'JSON' && !(await acceptsAsJson(field, toText(value) ?? '', toValue !== fromHex))) {
+    const isMeantAsJson = seen?.value.length ? typeOf(seen.value) === 'JSON' : JSON_START.test(field.value);
+    if (isMeantAsJson && !(await acceptsAsJson(field, toText(value) ?? '', toValue !== fromHex))) {
       return;
     }
 
     try {
-      await write(place, key, seen, value, { ...form, text: field.value });
+      if (await write(key, seen, value)) {
+        close();
+      }
     } catch (error) {
       fill(fault, /** @type {Error} */ (error).message);
     }
@@ -83,7 +104,7 @@ export function drawEditor(place, key, seen, form = formOf(seen?.value ?? new Ui
         'div',
         { class: 'buttons' },
         h('button', { class: 'main' }, 'Save'),
-        h('button', { type: 'button', onclick: () => reopen(key) }, 'Cancel'),
+        h('button', { type: 'button', onclick: close }, 'Cancel'),
         parseJson(text) instanceof Object &&
           h('button', { type: 'button', onclick: () => (field.value = formatJson(field.value)) }, 'Format'),
       ),
@@ -93,7 +114,7 @@ export function drawEditor(place, key, seen, form = formOf(seen?.value ?? new Ui
 }
 
 /**
- * Whether a value that was JSON may be saved: it still is JSON, or the user wants it anyway. If not, the cursor goes to the error.
+ * Whether a value that is meant as JSON may be saved: it is JSON, or the user wants it anyway. If not, the cursor goes to the error.
  *
  * @param {HTMLTextAreaElement} field
  * @param {string} value
@@ -110,7 +131,7 @@ async function acceptsAsJson(field, value, isInField) {
   const lines = text.slice(0, at).split('\n');
   const before = [...lines[lines.length - 1]];
   const rest = text.slice(at, at + EXCERPT).split('\n')[0];
-  const isWanted = await ask('This is no longer valid JSON', (/** @type {(result: boolean | null) => void} */ close) => [
+  const isWanted = await ask('This is not valid JSON', (/** @type {(result: boolean | null) => void} */ close) => [
     h('p', {}, `Line ${lines.length}, column ${before.length + 1}: expected ${expected}.`),
     h('pre', { dir: 'ltr' }, before.slice(-EXCERPT).join(''), h('mark', {}, rest || ' ')),
     h(
@@ -129,13 +150,12 @@ async function acceptsAsJson(field, value, isInField) {
 }
 
 /**
- * @param {HTMLElement} place
  * @param {Uint8Array} key
  * @param {KeyValue | null} seen
  * @param {Uint8Array} value
- * @param {Form} form
+ * @returns {Promise<boolean>} Whether the edit has ended. If not, it still starts from the same value, so a conflict comes up again.
  */
-async function write(place, key, seen, value, form) {
+async function write(key, seen, value) {
   const put = {
     request_put: { key: toBase64(key), value: toBase64(value), ignore_lease: seen !== null && seen.lease !== '0' },
   };
@@ -143,8 +163,7 @@ async function write(place, key, seen, value, form) {
   if (done) {
     toldPut(key, value, put.request_put.ignore_lease);
     notify(now ? `The key already has this value, since revision ${revision}.` : `Saved at revision ${revision}.`);
-    reopen(key);
-    return;
+    return true;
   }
 
   const overwrites = await ask('Somebody else saved first', (/** @type {(result: boolean | null) => void} */ close) => [
@@ -154,7 +173,7 @@ async function write(place, key, seen, value, form) {
       now ? `Revision ${now.modified} has another value than the one that you started from.` : 'The key was deleted meanwhile.',
     ),
     h('p', {}, 'Lines with − are theirs, lines with + are yours:'),
-    diffView(now ? toLines(now.value) : [], toLines(value)),
+    diffView(now?.value, value),
     h(
       'div',
       { class: 'buttons' },
@@ -163,13 +182,7 @@ async function write(place, key, seen, value, form) {
       h('button', { class: 'danger', onclick: () => close(true) }, 'Save mine over it'),
     ),
   ]);
-  if (overwrites) {
-    await write(place, key, now, value, form);
-  } else if (overwrites === false) {
-    reopen(key);
-  } else {
-    drawEditor(place, key, now, form);
-  }
+  return overwrites ? write(key, now, value) : overwrites === false;
 }
 
 /**

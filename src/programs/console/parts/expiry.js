@@ -1,4 +1,4 @@
-import { ApiError, call, PERMISSION_DENIED, writeIfUnchanged } from './api.js';
+import { ApiError, call, ifError, PERMISSION_DENIED, writeIfUnchanged } from './api.js';
 import { compare, counted, fromBase64, show, toBase64, toHexId } from './bytes.js';
 import { chain, commandOf, toldChange } from './command.js';
 import { fill, h } from './dom.js';
@@ -115,7 +115,7 @@ export async function revoke(ID) {
   const now = await readKeys(ID);
   if (now.length === shown.length && now.every((key, index) => compare(key, shown[index]) === 0)) {
     // If the lease is not found, it has just expired, or the browser has sent the request twice.
-    await call('/v3/lease/revoke', { ID }).catch((error) => /lease not found/.test(error.message) || Promise.reject(error));
+    await call('/v3/lease/revoke', { ID }).catch(ifError(/lease not found/, null));
     toldChange(commandOf(['lease', 'revoke', id]));
     notify(`The lease has ended, with ${counted(now.length, 'key')}.`);
   } else {

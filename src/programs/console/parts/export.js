@@ -1,8 +1,8 @@
 import { backend } from './api.js';
 import { counted, show, toBase64 } from './bytes.js';
 import { told } from './command.js';
-import { fill, h, save } from './dom.js';
-import { notify } from './notice.js';
+import { fill, save } from './dom.js';
+import { actionButton, notify } from './notice.js';
 
 /**
  * Saves the keys with a prefix as `etcdctl export` does, and only if all have arrived.
@@ -12,7 +12,7 @@ import { notify } from './notice.js';
  * @param {AbortSignal} signal
  */
 export function exportButton(title, prefix, signal) {
-  const onclick = async () => {
+  const download = async () => {
     /** @type {Blob[]} The browser keeps them on disk if they are many. */
     const pieces = [];
     const onProgress = (/** @type {{ text: string, count: number }} */ { text, count }) => {
@@ -22,17 +22,16 @@ export function exportButton(title, prefix, signal) {
     const words = show(prefix).slice(0, 100).match(/\w+/g) ?? ['keys'];
     const name = `${words.join('-')}.json`;
     told('export', prefix, `--out=${name}`);
-    button.disabled = true;
+    const onRetry = () => (pieces.length = 0);
     try {
-      const { count, revision, leased } = await backend('export', { prefix: toBase64(prefix) }, { signal, onProgress });
+      const { count, revision, leased } = await backend('export', { prefix: toBase64(prefix) }, { signal, onProgress, onRetry });
       save(new Blob(pieces), name, signal);
       const leases = leased ? ` By default, an import skips the ${leased} with a lease.` : '';
       notify(`Exported ${counted(count, 'key')} at revision ${revision}.${leases}`);
     } finally {
-      button.disabled = false;
       fill(button, title);
     }
   };
-  const button = h('button', { onclick }, title);
+  const button = actionButton(title, download);
   return button;
 }

@@ -17,6 +17,35 @@ export function faultView(error) {
   return h('div', { role: 'alert' }, h('p', { class: 'fault' }, error.message), hint);
 }
 
+/** @type {Map<string, HTMLElement>} */
+const gaps = new Map();
+
+/**
+ * Waits for something that a page can do without. If that fails, a line above the page says what is missing, until it succeeds.
+ *
+ * @template T
+ * @param {string} subject
+ * @param {Promise<T>} request
+ * @returns {Promise<T | null>}
+ */
+export async function optional(subject, request) {
+  /** @type {any} */
+  let error;
+  const result = await request.catch((reason) => ((error = reason), null));
+  gaps.get(subject)?.remove();
+
+  // A user without a login or a permission is told so by the page itself.
+  if (error && error.name !== 'AbortError' && !error.wantsLogin && !error.message.includes('permission denied')) {
+    const line = h('p', { class: 'fault' }, `Could not read ${subject}: ${error.message}`);
+    gaps.set(subject, line);
+    document.getElementById('gaps')?.append(line);
+  }
+
+  return result;
+}
+
+export const clearGaps = () => gaps.forEach((line) => line.remove());
+
 /** What is known of an outage without a login. */
 export const outageView = () =>
   session.lacksLeader &&

@@ -1,5 +1,5 @@
 import { range } from './api.js';
-import { after, endOfPrefix } from './bytes.js';
+import { after, compare, endOfPrefix } from './bytes.js';
 
 /**
  * @typedef {import('./api.js').KeyValue} KeyValue
@@ -14,6 +14,55 @@ import { after, endOfPrefix } from './bytes.js';
 /** Keys that are read at a time. */
 export const PAGE = 200;
 
+/** Go etcd counts the rest of the requested range for each page. A range with more keys than this is read in narrower parts. */
+const MOST_COUNTED_KEYS = 2000;
+
+/** @param {Uint8Array} end One zero byte stands for the end of all keys. */
+const isEndOfAll = (end) => end.length === 1 && end[0] === 0;
+
+/** @type {(key: Uint8Array, end: Uint8Array) => boolean} */
+const isBefore = (key, end) => !isEndOfAll(key) && (isEndOfAll(end) || compare(key, end) < 0);
+
+/** Chooses the range of each request for the pages of a prefix, as NarrowingRange.cs does. */
+export class Pages {
+  /**
+   * @param {Uint8Array} prefix
+   * @param {Bounds} [bounds]
+   */
+  constructor(prefix, { first = prefix, end = endOfPrefix(prefix) } = {}) {
+    this.prefix = prefix;
+    this.from = first;
+    /** Each further end is that of the keys that share one more byte with the next key to read. */
+    this.ends = [end];
+  }
+
+  get isDone() {
+    return this.ends.length === 0;
+  }
+
+  /** @param {import('./api.js').RangeOptions} options */
+  read(options) {
+    return range(this.from, { end: this.ends.at(-1), ...options });
+  }
+
+  /**
+   * @param {Awaited<ReturnType<typeof range>>} page
+   * @param {Uint8Array} [next] The first key that is still wanted; by default, the one behind the page.
+   */
+  advance({ pairs, more, count }, next = pairs.length ? after(pairs[pairs.length - 1].key) : this.from) {
+    const [shared, end] = [this.prefix.length + this.ends.length, this.ends[this.ends.length - 1]];
+    if (!more) {
+      this.ends.pop();
+    } else if (count > MOST_COUNTED_KEYS && shared <= next.length) {
+      const narrower = endOfPrefix(next.subarray(0, shared));
+      this.ends.push(isBefore(narrower, end) ? narrower : end);
+    }
+
+    this.from = next;
+    this.ends = this.ends.filter((each) => isBefore(next, each));
+  }
+}
+
 /**
  * All keys with a prefix, a page at a time.
  *
@@ -23,12 +72,10 @@ export const PAGE = 200;
  * @returns {AsyncGenerator<Entry[], void>}
  */
 export async function* flat(prefix, limit, signal) {
-  const end = endOfPrefix(prefix);
-  for (let from = prefix, more = true; more;) {
-    const found = await range(from, { end, limit, keysOnly: true, signal });
+  for (const pages = new Pages(prefix); !pages.isDone;) {
+    const found = await pages.read({ limit, keysOnly: true, signal });
+    pages.advance(found);
     yield found.pairs.map((pair) => ({ key: pair.key, pair }));
-    more = found.more;
-    from = after(found.pairs.at(-1)?.key ?? from);
   }
 }
 
@@ -42,11 +89,11 @@ export async function* flat(prefix, limit, signal) {
  * @param {Bounds} [bounds]
  * @returns {AsyncGenerator<Entry[], Entry[]>} The last page is the result.
  */
-export async function* tree(prefix, separator, signal, { first = prefix, end = endOfPrefix(prefix) } = {}) {
+export async function* tree(prefix, separator, signal, bounds) {
   /** @type {Uint8Array | null} */
   let folder = null;
-  for (let from = first; ;) {
-    const found = await range(from, { end, limit: PAGE, keysOnly: true, signal });
+  for (const pages = new Pages(prefix, bounds); ;) {
+    const found = await pages.read({ limit: PAGE, keysOnly: true, signal });
     /** @type {Entry[]} */
     const entries = [];
     for (const pair of found.pairs) {
@@ -59,12 +106,12 @@ export async function* tree(prefix, separator, signal, { first = prefix, end = e
       entries.push({ key: folder ?? pair.key, pair: folder ? null : pair });
     }
 
-    if (!found.more) {
+    pages.advance(found, folder ? endOfPrefix(folder) : undefined);
+    if (pages.isDone) {
       return entries;
     }
 
     yield entries;
-    from = folder ? endOfPrefix(folder) : after(found.pairs.at(-1)?.key ?? from);
   }
 }
 

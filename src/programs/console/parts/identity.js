@@ -1,6 +1,7 @@
 import { call, session } from './api.js';
 import { toHexId } from './bytes.js';
 import { h } from './dom.js';
+import { optional } from './fault.js';
 
 /** A cluster has no name, and through tunnels all addresses look alike. So the pages identify it by its members and its ID. */
 
@@ -10,7 +11,7 @@ let [names, id] = ['', ''];
 /** Asks which cluster the host belongs to. Before a login, that would only be refused and audited. */
 export async function identify() {
   const mayAsk = session.isRoot || session.user || !session.canLogIn;
-  const { header, members = [] } = mayAsk ? await call('/v3/cluster/member/list').catch(() => ({})) : {};
+  const { header, members = [] } = (mayAsk && (await optional('the name of the cluster', call('/v3/cluster/member/list')))) || {};
   const all = members.flatMap((/** @type {{ name?: string }} */ { name }) => name || []).sort();
   names = all.slice(0, NAMES).join(', ') + (all.length > NAMES ? ', …' : '');
   id = header?.cluster_id ? toHexId(header.cluster_id) : '';

@@ -1,11 +1,12 @@
-import { call, range, toKeyValue } from './api.js';
+import { call, ifError, range, toKeyValue } from './api.js';
 import { endOfPrefix, fromBase64, toBytes, toHexId, toText } from './bytes.js';
 
 /**
  * @typedef {object} Lease
  * @property {string} ID Decimal, as in the API.
  * @property {string} id Hexadecimal.
- * @property {number} left Seconds, when it was read; negative if it has ended or cannot be read.
+ * @property {number} left Seconds, when it was read; negative if it has ended.
+ * @property {boolean} isDenied Whether the user may not read its keys, and so knows nothing of it.
  * @property {number} granted Seconds.
  * @property {Uint8Array[]} keys The first few.
  * @property {number} keyCount
@@ -59,7 +60,9 @@ export class LeaseReader {
 
   /** @param {string} ID */
   async readOne(ID) {
-    const found = await call('/v3/lease/timetolive', { ID, keys: true }, this.options).catch(() => ({ TTL: -1 }));
+    const found = await call('/v3/lease/timetolive', { ID, keys: true }, this.options).catch(
+      ifError(/permission denied/, { isDenied: true }),
+    );
     const id = toHexId(ID);
     /** @type {Uint8Array[]} */
     const keys = (found.keys ?? []).map(fromBase64);
@@ -68,6 +71,7 @@ export class LeaseReader {
       ID,
       id,
       left: Number(found.TTL ?? 0),
+      isDenied: Boolean(found.isDenied),
       granted: Number(found.grantedTTL ?? 0),
       keys: keys.slice(0, SHOWN_KEYS),
       keyCount: keys.length,

@@ -31,10 +31,10 @@ function ignoreSecondClick(dialog) {
 }
 
 /**
- * Says something at the edge of the page for some seconds; errors stay until they are dismissed.
+ * Says something at the edge of the page. What is done stays for some seconds, and all else until it is dismissed.
  *
- * @param {string} text
- * @param {'done' | 'error'} [kind]
+ * @param {string | Node} text
+ * @param {'done' | 'error' | 'running'} [kind]
  */
 export function notify(text, kind = 'done') {
   const notice = h(
@@ -47,7 +47,45 @@ export function notify(text, kind = 'done') {
   if (kind === 'done') {
     setTimeout(() => notice.remove(), 6000);
   }
+
+  return notice;
 }
+
+/** @type {Set<unknown>} Edits and writes that closing the browser's tab would cut short. The browser then asks first. */
+export const unfinished = new Set();
+addEventListener('beforeunload', (event) => unfinished.size > 0 && event.preventDefault());
+
+/** @type {<T>(work: Promise<T>) => Promise<T>} */
+export const whileUnfinished = (work) => (unfinished.add(work), work.finally(() => unfinished.delete(work)));
+
+/**
+ * A button that does its work once at a time, and says so if leaving the page ends it. It ignores the second half of a double
+ * click, which after quick work may land on another such button.
+ *
+ * @param {string} title
+ * @param {() => Promise<unknown>} work
+ * @param {Record<string, any>} [attributes]
+ */
+export function actionButton(title, work, attributes) {
+  const onclick = async (/** @type {MouseEvent} */ { detail }) => {
+    if (detail < 2 && button.ariaDisabled !== 'true') {
+      button.ariaDisabled = 'true';
+      await work()
+        .catch((error) =>
+          error.name === 'AbortError' ? notify(`Leaving the page has ended “${title}”.`, 'error') : Promise.reject(error),
+        )
+        .finally(() => (button.ariaDisabled = null));
+    }
+  };
+  const button = h('button', { ...attributes, onclick }, title);
+  return button;
+}
+
+/** @type {Set<() => void>} */
+const openDialogs = new Set();
+
+/** A dialog belongs to the page that opened it, so it is dismissed with that page. */
+export const dismissDialogs = () => openDialogs.forEach((end) => end());
 
 /**
  * Shows a dialog, which names the cluster, and waits for its end.
@@ -68,7 +106,9 @@ export function ask(title, content) {
     let result = null;
     const id = `dialog-title-${document.querySelectorAll('dialog').length}`;
     const heading = h('h2', { id }, title);
-    const dialog = h('dialog', { 'aria-labelledby': id, onclose: () => (dialog.remove(), resolve(result)) });
+    const end = () => (openDialogs.delete(end), dialog.remove(), resolve(result));
+    const dialog = h('dialog', { 'aria-labelledby': id, onclose: end });
+    openDialogs.add(end);
     fill(
       dialog,
       heading,
@@ -83,6 +123,16 @@ export function ask(title, content) {
     ignoreSecondClick(dialog);
   });
 }
+
+/**
+ * @param {string} title
+ * @param {...import('./dom.js').Child} content
+ */
+export const inform = (title, ...content) =>
+  ask(title, (close) => [
+    ...content,
+    h('div', { class: 'buttons' }, h('button', { autofocus: true, onclick: () => close(null) }, 'Close')),
+  ]);
 
 /**
  * Asks before something that cannot be undone.

@@ -9,7 +9,6 @@ import { isReadOnly } from './mode.js';
 import { confirm, notify } from './notice.js';
 import { here, link } from './route.js';
 import { timeOf } from './times.js';
-import { toLines } from './values.js';
 
 /** @typedef {import('./history.js').Change} Change */
 
@@ -27,7 +26,7 @@ const PIECE = 100;
  */
 export async function drawPast(place, key, now, known, signal) {
   fill(place, h('h2', {}, 'History'), h('p', {}, 'Reading…'));
-  const { changes, compacted, isWhole } = await history(key, signal);
+  const { changes, compacted, fault } = await history(key, signal);
   if (signal.aborted) {
     return;
   }
@@ -45,11 +44,7 @@ export async function drawPast(place, key, now, known, signal) {
     fill(comparison);
     if (old && fresh) {
       const [before, after] = await Promise.all([old, fresh].map((change) => valueOf(key, change)));
-      fill(
-        comparison,
-        h('h3', {}, `From revision ${old.revision} to ${fresh.revision}`),
-        diffView(toLines(before), toLines(after)),
-      );
+      fill(comparison, h('h3', {}, `From revision ${old.revision} to ${fresh.revision}`), diffView(before, after));
     }
   };
   const choose = (/** @type {number} */ revision, /** @type {boolean} */ isChosen) => {
@@ -74,8 +69,8 @@ export async function drawPast(place, key, now, known, signal) {
     place,
     h('h2', {}, 'History'),
     compacted > 0 && h('p', { class: 'hint' }, `What happened before revision ${compacted} is compacted.`),
-    !isWhole && h('p', { class: 'fault' }, 'The member did not say that this is all.'),
-    changes.length === 0 && h('p', { class: 'hint' }, 'Nothing is known of this key.'),
+    fault && h('p', { class: 'fault' }, `Changes may be missing: ${fault}.`),
+    !fault && changes.length === 0 && h('p', { class: 'hint' }, 'Nothing is known of this key.'),
     changes.length > 1 && h('p', { class: 'hint' }, 'Choose two revisions to compare them.'),
     comparison,
     list,
@@ -117,11 +112,11 @@ function row(key, change, now, time, isChosen, choose) {
 /**
  * @param {Uint8Array} key
  * @param {Change} change
- * @returns {Promise<Uint8Array>} Empty for a deletion.
+ * @returns {Promise<Uint8Array | undefined>} Undefined for a deletion.
  */
 async function valueOf(key, { readable, version }) {
   const { pairs } = version ? await range(key, { revision: readable }) : { pairs: [] };
-  return pairs[0]?.value ?? new Uint8Array();
+  return pairs[0]?.value;
 }
 
 /**
@@ -131,11 +126,11 @@ async function valueOf(key, { readable, version }) {
  * @param {Change} change
  */
 async function restore(key, change) {
-  const [{ pairs }, value] = await Promise.all([range(key), valueOf(key, change)]);
+  const [{ pairs }, value = new Uint8Array()] = await Promise.all([range(key), valueOf(key, change)]);
   const isSure = await confirm(
     `Write the value of revision ${change.revision} again?`,
     'Restore',
-    diffView(pairs[0] ? toLines(pairs[0].value) : [], toLines(value)),
+    diffView(pairs[0]?.value, value),
   );
   if (!isSure) {
     return;

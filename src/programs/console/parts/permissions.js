@@ -1,4 +1,4 @@
-import { call, session } from './api.js';
+import { call, ifError, session } from './api.js';
 import { compare, fromBase64, show, toParameter } from './bytes.js';
 import { h } from './dom.js';
 import { link } from './route.js';
@@ -18,24 +18,24 @@ import { link } from './route.js';
  * @param {AbortSignal} [signal]
  */
 export async function readPermissions(signal) {
-  const { users: names = [] } = await call('/v3/auth/user/list', {}, { signal }).catch((error) => {
-    // A user who may not list all users still sees their own account.
-    if (session.user && !signal?.aborted) {
-      return { users: [session.user] };
-    }
-
-    throw error;
-  });
+  // A user who may not list all users and roles still sees their own.
+  const listing = call('/v3/auth/user/list', {}, { signal });
+  const { users: names = [] } = await (session.user
+    ? listing.catch(ifError(/permission denied/, { users: [session.user] }))
+    : listing);
   const held = await Promise.all(
     names.map(async (/** @type {string} */ name) => (await call('/v3/auth/user/get', { name }, { signal })).roles ?? []),
   );
   /** @type {Map<string, string[]>} */
   const users = new Map(names.map((/** @type {string} */ name, /** @type {number} */ index) => [name, held[index]]));
   /** @type {{ roles?: string[] }} */
-  const { roles = [...new Set(held.flat())] } = await call('/v3/auth/role/list', {}, { signal }).catch(() => ({}));
+  const { roles = [...new Set(held.flat())] } = await call('/v3/auth/role/list', {}, { signal }).catch(
+    ifError(/permission denied/, {}),
+  );
   const permissions = await Promise.all(
     roles.map(async (role) => {
-      const { perm = [] } = await call('/v3/auth/role/get', { role }, { signal }).catch(() => ({}));
+      // The role root needs no record.
+      const { perm = [] } = await call('/v3/auth/role/get', { role }, { signal }).catch(ifError(/role name not found/, {}));
       return perm.map((/** @type {any} */ { permType = 'READ', key, range_end }) => ({
         role,
         reads: permType !== 'WRITE',

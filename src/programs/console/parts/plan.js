@@ -1,13 +1,12 @@
-import { ApiError, backend, range } from './api.js';
-import { fromBase64, show, toBase64, toHexId, toParameter } from './bytes.js';
+import { backend, range } from './api.js';
+import { counted, fromBase64, show, toBase64, toHexId, toParameter } from './bytes.js';
 import { diffView } from './diff.js';
 import { fill, h, whenSeen } from './dom.js';
 import { faultView } from './fault.js';
 import { isReadOnly } from './mode.js';
-import { confirm, notify } from './notice.js';
+import { confirm, notify, whileUnfinished } from './notice.js';
 import { glance } from './previews.js';
 import { link } from './route.js';
-import { toLines } from './values.js';
 
 /**
  * The plan of an undo or an import. The host plans and writes with the code of the commands, and the page keeps the steps in
@@ -25,6 +24,7 @@ import { toLines } from './values.js';
  * @property {string[]} notes They are shown above the plan.
  * @property {string} whenEmpty
  * @property {string} afterFailure
+ * @property {boolean} [isStrict] Whether a key that has changed stops the plan, instead of being skipped.
  * @property {() => Promise<string>} [grantLease] Returns the ID that replaces NEW_LEASE.
  * @property {(isWriting: boolean) => void} [onWriting]
  */
@@ -51,10 +51,12 @@ export function planView({ steps, obstacles }, job, signal) {
   const leased = writes.filter((step) => leaseText(step)).length;
   const leases = leased > 0 && `Keys with a lease: ${leased}. They may be locks or registrations of running programs.`;
   const onclick = async () => {
-    const promise = 'A key that somebody has changed since this plan is skipped.';
+    const promise = job.isStrict
+      ? 'If somebody has changed one of these keys since this plan, nothing is written.'
+      : 'A key that somebody has changed since this plan is skipped.';
     if (await confirm(`${job.title}?`, job.action, ...[counts, leases, promise].map((text) => h('p', {}, text)))) {
       job.onWriting?.(true);
-      drawSteps(list, await write(writes, job, state, signal), signal);
+      drawSteps(list, await whileUnfinished(write(writes, job, state, signal)), signal);
       job.onWriting?.(false);
     }
   };
@@ -73,52 +75,69 @@ export function planView({ steps, obstacles }, job, signal) {
 }
 
 /**
+ * The work goes on if the user leaves the page. Its progress and its outcome then move into a notice.
+ *
  * @param {Step[]} writes
  * @param {Job} job
  * @param {HTMLElement} state Shows the progress and the outcome.
- * @param {AbortSignal} signal
+ * @param {AbortSignal} left
  * @returns {Promise<Step[]>} The steps that were skipped.
  */
-async function write(writes, { action, prefix, afterFailure, grantLease }, state, signal) {
+async function write(writes, { title, action, prefix, afterFailure, isStrict, grantLease }, state, left) {
   const progress = h('p', {}, 'Writing…');
   fill(state, progress);
+  const detach = () => notify(h('div', {}, h('strong', {}, title), state), 'running');
+  left.addEventListener('abort', detach);
   let [written, before] = [0, 0];
   /** @type {Step[]} */
   const skipped = [];
-  const onProgress = (/** @type {Outcome} */ outcome) => {
-    skipped.push(...outcome.skipped);
-    if (outcome.written) {
-      written += outcome.written;
-      const href = link('undo', { prefix: toParameter(prefix), revision: before, until: outcome.after });
-      const reverse = h('a', { href }, `Undo this ${action.toLowerCase()}`);
-      fill(progress, `Keys written: ${written} of ${writes.length}. `, reverse);
-    }
-  };
+  const batches = batchesOf(writes);
   try {
+    for (const batch of isStrict ? batches : []) {
+      await backend('undo/check', {
+        steps: batch.map((step) => ({ ...step, then: step.then && { ...step.then, value: '', lease: '0' } })),
+      });
+    }
+
     // The host cannot tell this revision, because the browser may send a request twice.
-    before = (await range(prefix, { countOnly: true, signal })).revision;
+    before = (await range(prefix, { countOnly: true })).revision;
     let lease = '';
-    for (const batch of batchesOf(writes)) {
+    for (const batch of batches) {
       for (const { then } of batch) {
         if (then?.lease === NEW_LEASE && grantLease) {
           then.lease = lease ||= await grantLease();
         }
       }
 
-      await backend('undo/write', { prefix: toBase64(prefix), steps: batch }, { signal, onProgress });
+      // After a new login, the batch is reported again.
+      const earlier = { written, skipped: skipped.length };
+      const onProgress = (/** @type {Outcome} */ outcome) => {
+        skipped.splice(earlier.skipped, Infinity, ...outcome.skipped);
+        if (outcome.written) {
+          written = earlier.written + outcome.written;
+          const href = link('undo', { prefix: toParameter(prefix), revision: before, until: outcome.after });
+          fill(progress, `Keys written: ${written} of ${writes.length}. `, h('a', { href }, `Undo this ${action.toLowerCase()}`));
+        }
+      };
+      await backend('undo/write', { prefix: toBase64(prefix), steps: batch, isStrict }, { onProgress });
     }
 
-    state.append(h('p', {}, skipped.length ? 'Done, except for these keys:' : 'Done.'));
+    const exceptions = left.aborted ? `${counted(skipped.length, 'key')} that had to be skipped.` : 'these keys:';
+    state.append(h('p', {}, skipped.length ? `Done, except for ${exceptions}` : 'Done.'));
   } catch (error) {
     state.append(faultView(/** @type {Error} */ (error)), h('p', {}, afterFailure));
-    if (error instanceof ApiError && error.wantsLogin) {
-      // A login draws the page again.
-      notify(`Keys written before the login ended: ${written} of ${writes.length}.`, 'error');
+    if (!written) {
+      fill(progress, !before && 'No key was written.');
     }
   }
 
-  if (!written) {
-    fill(progress, skipped.length === writes.length && 'No key was written.');
+  if (skipped.length === writes.length) {
+    fill(progress, 'No key was written.');
+  }
+
+  left.removeEventListener('abort', detach);
+  if (left.aborted && !state.isConnected) {
+    detach();
   }
 
   return skipped;
@@ -145,7 +164,8 @@ export async function readPlan(route, request, signal) {
       full.abort(new Error('This plan is too large for a browser. Use the command at the bottom of the page.'));
     }
   };
-  const result = await backend(route, request, { signal: AbortSignal.any([signal, full.signal]), onProgress });
+  const onRetry = () => (steps.length = bytes = 0);
+  const result = await backend(route, request, { signal: AbortSignal.any([signal, full.signal]), onProgress, onRetry });
   return { ...result, steps };
 }
 
@@ -197,7 +217,7 @@ function row(step) {
   const { action, reason, now, then } = step;
   const key = fromBase64(step.key);
   const values = [now, then].flatMap((pair) => (pair ? [fromBase64(pair.value)] : []));
-  const compare = () => button.replaceWith(diffView(toLines(values[0]), toLines(values[1])));
+  const compare = () => button.replaceWith(diffView(values[0], values[1]));
   const button = h('button', { class: 'plain', onclick: compare }, 'Compare');
   return h(
     'li',

@@ -29,11 +29,17 @@ export function link(view, parameters = {}) {
 }
 
 /**
+ * Shows a page. If it is the current one, it is read again.
+ *
  * @param {string} view
  * @param {Record<string, string | number | boolean | null | undefined>} [parameters]
  */
 export function go(view, parameters = {}) {
+  const before = location.hash;
   location.hash = link(view, parameters);
+  if (location.hash === before) {
+    redraw();
+  }
 }
 
 /** Reads and shows the current page again. */

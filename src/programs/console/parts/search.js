@@ -61,7 +61,7 @@ export async function* searchValues(prefix, text, signal) {
       yield { matches: pairs.flatMap(toMatches), looked: pairs.length };
     }
   } catch (error) {
-    unlessCompacted(/** @type {Error} */ (error));
+    await unlessCompacted(/** @type {Error} */ (error));
     throw new Error(`The search is incomplete, because its revision, ${revision}, has been compacted. Search again.`);
   }
 }

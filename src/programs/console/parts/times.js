@@ -1,4 +1,4 @@
-import { extra } from './api.js';
+import { readDocument } from './api.js';
 
 /**
  * When revisions were made. Only members of Quorate record that; elsewhere there are revisions alone.
@@ -10,10 +10,10 @@ const SECONDS_BETWEEN_MARKS = 5;
 
 /**
  * @param {AbortSignal} [signal]
- * @returns {Promise<Mark[] | null>} The latest last; null where times are not known.
+ * @returns {Promise<Mark[] | null>} The latest last; null if the member records none.
  */
 export async function marks(signal) {
-  return (await extra('/quorate/revisions', signal))?.revisions ?? null;
+  return JSON.parse((await readDocument('/quorate/revisions', signal)) ?? '{}').revisions ?? null;
 }
 
 /**

@@ -1,6 +1,6 @@
 import { show, showText, size, toText } from './bytes.js';
 import { facts, h } from './dom.js';
-import { formatJson, isRawNumber, parseJson } from './json.js';
+import { isRawNumber, parseJson } from './json.js';
 import { fields, kubernetesObject } from './protobuf.js';
 
 /** Shows values by their type. Whatever is stored, it is only ever text on the page. */
@@ -254,20 +254,4 @@ function hex(bytes) {
   more.onclick = add;
   add();
   return h('div', {}, shown, bytes.length > HEX_LINES * 16 && more);
-}
-
-/**
- * A value as lines of text, to compare it with another one.
- *
- * @param {Uint8Array} bytes
- */
-export function toLines(bytes) {
-  const text = toText(bytes);
-  if (text === null) {
-    return Array.from({ length: Math.ceil(bytes.length / 16) }, (_, line) =>
-      Array.from(bytes.subarray(line * 16, line * 16 + 16), (byte) => byte.toString(16).padStart(2, '0')).join(' '),
-    );
-  }
-
-  return (/^\s*[{[]/.test(text) ? formatJson(text) : text).split('\n');
 }

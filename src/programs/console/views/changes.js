@@ -2,9 +2,10 @@ import { range } from '../parts/api.js';
 import { endOfPrefix, fromParameter, show, toParameter } from '../parts/bytes.js';
 import { tell } from '../parts/command.js';
 import { fill, h } from '../parts/dom.js';
+import { optional } from '../parts/fault.js';
 import { readChanges } from '../parts/history.js';
 import { go, link } from '../parts/route.js';
-import { marks, timeOf } from '../parts/times.js';
+import { clock, marks, timeOf } from '../parts/times.js';
 
 /** Revisions that are read if the user gives no beginning, and those that are shown. */
 const RECENT = 10_000;
@@ -25,10 +26,16 @@ export async function view(page, parameters, signal) {
   };
   const form = h('form', { class: 'controls', onsubmit: submit }, fields, h('button', {}, 'Show'));
   fill(page, h('div', { class: 'head' }, h('h1', {}, 'Changes')), form);
-  const end = endOfPrefix(prefix);
-  const [known, head] = await Promise.all([marks(signal), range(prefix, { end, countOnly: true, signal })]);
+  const hasTime = /\D/.test(`${given.since ?? ''}${given.until ?? ''}`);
+  const times = hasTime ? marks(signal) : optional('the times of revisions', marks(signal));
+  const [known, head] = await Promise.all([times, range(prefix, { countOnly: true, signal })]);
   const last = Math.min(revisionOf(given.until, known, true) ?? Infinity, head.revision);
-  let first = Math.max(1, revisionOf(given.since, known, false) ?? last - RECENT);
+  const since = revisionOf(given.since, known, false);
+  let first = Math.max(1, since ?? last - RECENT);
+  if (since === 0 && /\D/.test(given.since)) {
+    page.append(h('p', { class: 'hint' }, 'The member has no times that far back, so earlier changes are listed too.'));
+  }
+
   const state = page.appendChild(h('p', { class: 'hint', role: 'status' }, 'Reading…'));
 
   /** @type {{ revision: number, counts: number[], keys: string[] }[]} */
@@ -44,15 +51,15 @@ export async function view(page, parameters, signal) {
       keys.push(show(key));
     }
   };
-  let note = '';
-  for (let attempt = 0; attempt < 5 && first <= last; attempt++) {
-    const { compacted, isWhole } = await readChanges({ key: prefix, end }, first, last, add, signal);
-    if (!compacted) {
-      note += isWhole ? '' : ' The member did not say that this is all.';
+  let [note, fault] = ['', ''];
+  for (let attempt = 1; first <= last; attempt++) {
+    const end = await readChanges({ key: prefix, end: endOfPrefix(prefix) }, first, last, add, signal);
+    if (!end.compacted || attempt === 5) {
+      fault = end.compacted ? 'the cluster compacts all the time' : end.fault;
       break;
     }
 
-    [first, rows, note] = [compacted + 1, [], ` The changes up to revision ${compacted} are compacted.`];
+    [first, rows, note] = [end.compacted + 1, [], ` The changes up to revision ${end.compacted} are compacted.`];
   }
 
   if (signal.aborted) {
@@ -61,9 +68,11 @@ export async function view(page, parameters, signal) {
 
   tell(['changes', prefix, `--since-revision=${first}`, `--until-revision=${last}`]);
   const earlier = link('changes', { prefix: given.prefix, until: first - 1 });
+  const summary = `${rows.length ? 'The changes' : 'Nothing was changed'} from revision ${first} to ${last}.`;
   fill(
     state,
-    rows.length ? `The changes from revision ${first} to ${last}.` : `Nothing was changed from revision ${first} on.`,
+    fault && h('span', { class: 'fault' }, `Changes may be missing: ${fault}.`),
+    !fault && (first <= last ? summary : !note && 'The cluster made no revision in this period.'),
     note || (first > 1 && [' ', h('a', { href: earlier }, 'Earlier changes')]),
   );
   const undo = (/** @type {number} */ revision, /** @type {number | null} */ until, /** @type {string} */ text) =>
@@ -90,6 +99,7 @@ export async function view(page, parameters, signal) {
  * @param {string | undefined} text A revision, a time of today, or a date with a time.
  * @param {import('../parts/times.js').Mark[] | null} known
  * @param {boolean} isEnd
+ * @returns {number | null} 0 for a beginning that is earlier than the member's times.
  */
 function revisionOf(text, known, isEnd) {
   if (!text || /^\d+$/.test(text)) {
@@ -107,6 +117,10 @@ function revisionOf(text, known, isEnd) {
     throw new Error(known ? `“${text}” is neither a revision nor a time.` : 'This member records no times: give a revision.');
   }
 
-  const revision = known.findLast(([time]) => time < seconds + (isEnd ? 6 : 0))?.[1] ?? 0;
-  return isEnd ? revision : revision + 1;
+  const mark = known.findLast(([time]) => time < seconds + (isEnd ? 6 : 0));
+  if (!mark && isEnd) {
+    throw new Error(`The member has no times before ${clock(known[0]?.[0] ?? Date.now() / 1000)}: give a revision for “Until”.`);
+  }
+
+  return mark ? mark[1] + (isEnd ? 0 : 1) : 0;
 }

@@ -119,6 +119,7 @@ async function plan(options, fields, signal) {
   const job = {
     title,
     action: 'Import',
+    isStrict: true,
     prefix: scope,
     notes: found.notes,
     whenEmpty: 'The cluster has all of this already.',

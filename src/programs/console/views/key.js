@@ -1,11 +1,12 @@
-import { call, range, stream, writeIfUnchanged } from '../parts/api.js';
+import { call, range, writeIfUnchanged } from '../parts/api.js';
 import { fromParameter, show, toBase64, toBytes, toHexId, toParameter } from '../parts/bytes.js';
 import { drawCalls } from '../parts/calls.js';
 import { commandOf, toldChange, toldPage } from '../parts/command.js';
 import { facts, fill, h, repeat } from '../parts/dom.js';
-import { drawEditor, reopen } from '../parts/editor.js';
+import { drawEditor, hasDraft, reopen } from '../parts/editor.js';
 import { giveTimeToLive, makePermanent, revoke } from '../parts/expiry.js';
 import { exportButton } from '../parts/export.js';
+import { optional } from '../parts/fault.js';
 import { folderOf } from '../parts/folders.js';
 import { isReadOnly } from '../parts/mode.js';
 import { confirm, notify } from '../parts/notice.js';
@@ -16,6 +17,7 @@ import { duration, marks, timeOf } from '../parts/times.js';
 import { trail } from '../parts/trail.js';
 import { treeView } from '../parts/tree.js';
 import { valueView } from '../parts/values.js';
+import { follow } from '../parts/watch.js';
 
 /** @typedef {import('../parts/api.js').KeyValue} KeyValue */
 
@@ -51,7 +53,7 @@ export async function view(frame, parameters, signal) {
     page.append(h('p', { class: 'hint' }, `Revision ${wanted} is compacted. This is the key as it is now.`));
     return range(key, { signal });
   });
-  const [found, known] = await Promise.all([reading, marks(signal)]);
+  const [found, known] = await Promise.all([reading, optional('the times of revisions', marks(signal))]);
   const pair = found.pairs[0] ?? null;
 
   page.append(
@@ -66,22 +68,24 @@ export async function view(frame, parameters, signal) {
     past,
   );
 
-  if (parameters.get('edit') === '1' && !isReadOnly) {
-    drawEditor(now, key, pair);
+  const edit = () => drawEditor(now, key, pair, signal);
+  if ((parameters.get('edit') === '1' || hasDraft(key)) && !revision && !isReadOnly) {
+    edit();
   } else {
     fill(
       now,
-      h('div', { class: 'facts' }, about(pair, known, signal), !isReadOnly && !revision && buttons(now, key, pair, separator)),
+      h('div', { class: 'facts' }, about(pair, known, signal), !isReadOnly && !revision && buttons(edit, key, pair, separator)),
       pair && valueView(pair.value),
     );
   }
 
   const whenNone = 'Not known: none of the recent calls that you can see has changed this key.';
   void drawCalls(calls, { key, kind: 'write,delete', limit: 5 }, { signal, isMinor: true, whenNone });
-  await drawPast(past, key, pair, known, signal);
-  if (!revision && !signal.aborted) {
-    follow(news, key, found.revision + 1, signal);
+  if (!revision) {
+    announceChanges(news, key, found.revision + 1, signal);
   }
+
+  await drawPast(past, key, pair, known, signal);
 }
 
 /**
@@ -92,19 +96,20 @@ export async function view(frame, parameters, signal) {
  * @param {number} from
  * @param {AbortSignal} signal
  */
-function follow(place, key, from, signal) {
-  const request = { create_request: { key: toBase64(key), start_revision: String(from) } };
-  const watch = stream('/v3/watch', request, {
-    onMessage: ({ events = [] }) => {
-      const last = events.at(-1);
-      if (last) {
-        const what = last.type === 'DELETE' ? 'Somebody deleted this key' : 'Somebody wrote to this key';
-        fill(place, `${what} at revision ${last.kv.mod_revision}. `, h('button', { onclick: () => reopen(key) }, 'Show it'));
-      }
+function announceChanges(place, key, from, signal) {
+  const fault = h('p', { class: 'fault', role: 'alert' });
+  place.after(fault);
+  const announce = (/** @type {string} */ text) => fill(place, text, ' ', h('button', { onclick: () => reopen(key) }, 'Show it'));
+  /** @type {Parameters<typeof follow>[2]} */
+  const listeners = {
+    onEvents: (events) => {
+      const { type, kv } = events.at(-1);
+      announce(`Somebody ${type === 'DELETE' ? 'deleted' : 'wrote to'} this key at revision ${kv.mod_revision}.`);
     },
-    onEnd: () => {},
-  });
-  signal.addEventListener('abort', watch.close, { once: true });
+    onCompacted: () => announce('This key may have changed while the page had no connection.'),
+    onState: (state, refusal) => fill(fault, state && 'This page may be out of date. ', state, refusal && `: ${refusal.message}`),
+  };
+  void follow({ key }, from, listeners, signal);
 }
 
 /**
@@ -122,6 +127,7 @@ function about(pair, known, signal) {
     return `revision ${revision}${time && `, ${time}`}`;
   };
   const lease = h('span', {}, toHexId(pair.lease));
+  const fault = h('div', { class: 'fault' });
   if (pair.lease !== '0') {
     void repeat(
       async () => {
@@ -135,6 +141,7 @@ function about(pair, known, signal) {
       },
       1000,
       signal,
+      fault,
     );
   }
 
@@ -142,17 +149,17 @@ function about(pair, known, signal) {
     ['Written', at(pair.modified)],
     ['Created', at(pair.created)],
     ['Version', pair.version],
-    ['Lease', pair.lease !== '0' && lease],
+    ['Lease', pair.lease !== '0' && h('div', {}, lease, fault)],
   ]);
 }
 
 /**
- * @param {HTMLElement} place
+ * @param {() => void} edit
  * @param {Uint8Array} key
  * @param {KeyValue | null} pair
  * @param {string} separator
  */
-function buttons(place, key, pair, separator) {
+function buttons(edit, key, pair, separator) {
   return h(
     'div',
     { class: 'buttons' },
@@ -164,7 +171,7 @@ function buttons(place, key, pair, separator) {
         h('button', { onclick: () => revoke(pair.lease) }, 'Revoke its lease…'),
       ],
     pair && h('button', { onclick: () => remove(key, pair) }, 'Delete'),
-    h('button', { class: 'main', onclick: () => drawEditor(place, key, pair) }, pair ? 'Edit' : 'Create'),
+    h('button', { class: 'main', onclick: edit }, pair ? 'Edit' : 'Create'),
   );
 }
 

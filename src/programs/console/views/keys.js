@@ -3,7 +3,7 @@ import { counted, endOfPrefix, fromParameter, show, toBase64, toBytes, toParamet
 import { commandOf, toldChange, toldPage } from '../parts/command.js';
 import { fill, h, whenSeen } from '../parts/dom.js';
 import { exportButton } from '../parts/export.js';
-import { faultView } from '../parts/fault.js';
+import { faultView, optional } from '../parts/fault.js';
 import { flat, PAGE, tree } from '../parts/folders.js';
 import { askForm, keyField } from '../parts/form.js';
 import { isReadOnly } from '../parts/mode.js';
@@ -61,12 +61,21 @@ export async function view(page, parameters, signal) {
   );
 
   toldPage('get', '--prefix', ...(state.filter && state.values ? [] : ['--keys-only']), prefix);
-  const counting = range(prefix, { end: endOfPrefix(prefix), countOnly: true, signal }).then(
-    ({ count }) => ((bar.max = count || 1), fill(total, counted(count, 'key'))),
-    () => {}, // The list says why.
-  );
+  const counting = countKeys(prefix, signal).then((count) => {
+    bar.max = count || 1;
+    fill(total, count !== null && counted(count, 'key'));
+  });
   await Promise.all([drawList(listing, prefix, state, bar, signal), counting]);
 }
+
+/** @type {(prefix: Uint8Array, signal: AbortSignal) => Promise<number | null>} */
+const countKeys = async (prefix, signal) =>
+  (
+    await optional(
+      `the number of keys in “${show(prefix)}”`,
+      range(prefix, { end: endOfPrefix(prefix), countOnly: true, signal }),
+    )
+  )?.count ?? null;
 
 /**
  * @param {Uint8Array} prefix
@@ -153,7 +162,6 @@ function controls(state) {
   const separator = h('input', { name: 'separator', value: state.separator || '/', size: 2, maxlength: 8, spellcheck: false });
   const submit = (/** @type {Event} */ event) => {
     event.preventDefault();
-    const before = location.hash;
     go('keys', {
       ...state,
       prefix: prefix.value,
@@ -161,9 +169,6 @@ function controls(state) {
       values: values.checked,
       separator: separator.value === '/' ? '' : separator.value,
     });
-    if (location.hash === before) {
-      redraw();
-    }
   };
   const form = h(
     'form',
@@ -202,8 +207,8 @@ function row({ key, pair, preview }, prefix, state, previews, signal) {
 
   const about = h('span', { class: 'about' }, '…');
   const count = async () => {
-    const found = await range(key, { end: endOfPrefix(key), countOnly: true, signal }).catch(() => null);
-    fill(about, found ? counted(found.count, 'key') : '');
+    const found = await countKeys(key, signal);
+    fill(about, found !== null && counted(found, 'key'));
   };
   const item = h('li', { class: 'folder' }, h('a', { href: link('keys', { ...state, prefix: toParameter(key) }) }, name), about);
   let isCounted = false;

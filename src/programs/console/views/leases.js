@@ -55,8 +55,8 @@ export async function view(page, parameters, signal) {
     'Leases',
     [
       { title: 'ID', cell: (/** @type {Lease} */ { id }) => id, isHeading: true },
-      { title: 'Time left', cell: ({ left }) => duration(left), isNumber: true },
-      { title: 'Granted', cell: ({ granted }) => duration(granted), isNumber: true },
+      { title: 'Time left', cell: timeLeft, isNumber: true },
+      { title: 'Granted', cell: ({ granted, isDenied }) => (isDenied ? '' : duration(granted)), isNumber: true },
       { title: 'Keys', cell: keyLinks, state: ({ keys, keyCount }) => [keyCount, ...keys.map(show)].join('\n') },
       ...(isReadOnly ? [] : [{ title: 'Actions', cell: revokeButton, state: () => '' }]),
     ],
@@ -104,13 +104,17 @@ const placesOf = ({ name, contenders, omitted }) =>
   contenders.map((pair, position) => ({ ...pair, name, position, behind: position === contenders.length - 1 ? omitted : 0 }));
 
 /** @param {Lease} [lease] */
-const timeLeft = (lease) => (lease && lease.left >= 0 ? duration(lease.left) : '');
+const timeLeft = (lease) => (lease?.isDenied ? 'not known' : lease && lease.left >= 0 ? duration(lease.left) : '');
 
 /** @param {Lease} lease */
 const revokeButton = ({ ID }) => h('button', { onclick: () => revoke(ID) }, 'Revoke…');
 
 /** @param {Lease} lease */
-function keyLinks({ keys, keyCount }) {
+function keyLinks({ keys, keyCount, isDenied }) {
+  if (isDenied) {
+    return 'You may not read all of them.';
+  }
+
   const shown = keys.map((key) =>
     h('div', {}, h('a', { href: link('key', { key: toParameter(key) }) }, h('bdi', {}, show(key)))),
   );

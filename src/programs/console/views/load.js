@@ -1,6 +1,6 @@
-import { extra } from '../parts/api.js';
+import { readDocument } from '../parts/api.js';
 import { size } from '../parts/bytes.js';
-import { metrics, series } from '../parts/cluster.js';
+import { series } from '../parts/cluster.js';
 import { fill, h, repeat } from '../parts/dom.js';
 import { told } from '../parts/command.js';
 import { plot } from '../parts/plot.js';
@@ -32,40 +32,30 @@ const HOUR = 1800;
 export async function view(page, parameters, signal) {
   const plots = h('div', { class: 'plots' });
   const top = h('section', { class: 'calls' });
+  const fault = h('p', { class: 'fault', role: 'alert' });
   const hint = h('p', { class: 'hint' });
-  fill(page, h('div', { class: 'head' }, h('h1', {}, 'Load')), top, h('h2', {}, 'This member'), hint, plots);
+  fill(page, h('div', { class: 'head' }, h('h1', {}, 'Load')), top, h('h2', {}, 'This member'), fault, hint, plots);
   told('endpoint', 'status', '--write-out=table');
   drawTop(top, parameters, signal);
   /** @type {Sample[]} */
-  let own = [];
-  const keepsHistory = (await extra('/quorate/load', signal)) !== null;
-  await repeat(
-    async () => {
-      const record = keepsHistory ? await extra('/quorate/load', signal) : null;
-      if (signal.aborted) {
-        return;
-      }
-
-      if (!keepsHistory) {
-        own = [...own, await look()].slice(-HOUR);
-        fill(hint, 'This member keeps no history: the plots begin with this page.');
-      } else if (!record) {
-        fill(hint, 'The member does not answer. The plots show what was known last.');
-        return;
-      } else {
-        fill(hint);
-      }
-
-      draw(plots, record?.samples ?? own);
-    },
-    keepsHistory ? INTERVAL : OWN_INTERVAL,
-    signal,
-  );
+  let samples = [];
+  const record = () => readDocument('/quorate/load', signal);
+  const keepsHistory = (await record()) !== null;
+  fill(hint, !keepsHistory && 'This member keeps no history: the plots begin with this page.');
+  const refresh = async () => {
+    samples = keepsHistory ? JSON.parse((await record()) ?? '{}').samples : [...samples, await look()].slice(-HOUR);
+    draw(plots, samples);
+  };
+  await repeat(refresh, keepsHistory ? INTERVAL : OWN_INTERVAL, signal, fault);
 }
 
 /** @returns {Promise<Sample>} From the metrics, as any member of etcd has them. */
 async function look() {
-  const text = await metrics();
+  const text = await readDocument('/metrics');
+  if (text === null) {
+    throw new Error('This address serves no metrics');
+  }
+
   const value = (/** @type {string} */ name) => series(text, name).reduce((sum, each) => sum + each.value, 0);
   return {
     time: (performance.timeOrigin + performance.now()) / 1000,

@@ -1,11 +1,11 @@
 import { call, session } from '../parts/api.js';
 import { size, toHexId } from '../parts/bytes.js';
-import { judgedMembers, latestStatus, metrics, series } from '../parts/cluster.js';
+import { administer, judgedMembers, latestStatus, metrics, series } from '../parts/cluster.js';
 import { tell, told } from '../parts/command.js';
 import { callMember } from '../parts/direct.js';
 import { fill, h, repeat, save } from '../parts/dom.js';
 import { mayAdminister } from '../parts/mode.js';
-import { confirm, notify } from '../parts/notice.js';
+import { actionButton, confirm, notify } from '../parts/notice.js';
 import { receiveSnapshot } from '../parts/snapshot.js';
 import { LiveTable } from '../parts/table.js';
 
@@ -90,35 +90,27 @@ export async function view(page, _, signal) {
     const own = latestStatus(all);
     const nameOf = (/** @type {string} */ id) => all.find((each) => each.decimal === id)?.name || toHexId(id);
     const ownerOf = (/** @type {string} */ id) => (id === MEMORY_ID ? 'all members (memory)' : nameOf(id));
-    alarms.update((own?.alarms ?? []).map((each) => ({ ...each, name: ownerOf(each.memberID) })));
     databases.update(all.filter((each) => each.name));
+    if (!own) {
+      throw new Error('No member tells its status');
+    }
+
+    alarms.update(own.alarms.map((each) => ({ ...each, name: ownerOf(each.memberID) })));
     const compacted = series(text, 'etcd_debugging_mvcc_compact_revision')[0]?.value ?? 0;
-    fill(revisions, own && `The latest revision is ${own.revision}.`, compacted > 0 && ` The history begins at ${compacted}.`);
+    fill(revisions, `The latest revision is ${own.revision}.`, compacted > 0 && ` The history begins at ${compacted}.`);
   };
   await repeat(refresh, 1000, signal, fault);
 }
 
-/**
- * A button that is disabled while its work runs.
- *
- * @param {string} title
- * @param {() => Promise<void>} work
- */
-function action(title, work) {
-  const run = () => {
-    button.disabled = true;
-    return work().finally(() => (button.disabled = false));
-  };
-  const button = h('button', { onclick: run }, title);
-  return mayAdminister() && button;
-}
+/** @type {(title: string, work: () => Promise<void>) => HTMLElement | false} */
+const action = (title, work) => mayAdminister() && actionButton(title, work);
 
 /** @param {string} revision */
 async function compact(revision) {
   const effect =
     'Older values cannot be shown, restored or undone afterwards, and watches that are further behind are cancelled.';
   if (await confirm(`Discard the history before revision ${revision}?`, 'Compact', h('p', {}, effect))) {
-    await call('/v3/kv/compaction', { revision, physical: true });
+    await administer(() => call('/v3/kv/compaction', { revision, physical: true }));
     told('compaction', '--physical', revision);
     notify(`Compacted at revision ${revision}. Defragment to make the files smaller.`);
   }
@@ -137,7 +129,7 @@ async function defragment({ name, decimal, clientUrls }) {
 /** @param {Alarm} alarm */
 async function endAlarm({ memberID, alarm, name }) {
   if (await confirm(`End the alarm ${alarm} of ${name}?`, 'End', h('p', {}, ADVICE[alarm]))) {
-    await call('/v3/maintenance/alarm', { action: 'DEACTIVATE', memberID, alarm });
+    await administer(() => call('/v3/maintenance/alarm', { action: 'DEACTIVATE', memberID, alarm }));
     told('alarm', 'disarm');
     notify(`The alarm ${alarm} of ${name} was ended.`);
   }
@@ -147,17 +139,16 @@ async function endAlarm({ memberID, alarm, name }) {
 function downloadControls(signal) {
   const progress = h('span', { class: 'about' });
   const download = async () => {
-    button.disabled = true;
     try {
       const blob = await receiveSnapshot((received, total) => fill(progress, `${size(received)} of ${size(total)}`), signal);
       const name = `snapshot-${new Date().toISOString().replace(/[-:]|\.\d+/g, '')}.db`;
       save(blob, name, signal);
-      told('snapshot', 'save', name);
+
+      // The command refuses several endpoints.
+      tell(['snapshot', 'save', name], { endpoint: session.endpoints.split(',')[0] });
     } finally {
-      button.disabled = false;
       fill(progress);
     }
   };
-  const button = h('button', { onclick: download }, 'Download a snapshot');
-  return h('div', { class: 'controls' }, button, progress);
+  return h('div', { class: 'controls' }, actionButton('Download a snapshot', download), progress);
 }

@@ -5,6 +5,7 @@ import { copyable, invocation, told } from '../parts/command.js';
 import { fill, h, repeat } from '../parts/dom.js';
 import { outageView } from '../parts/fault.js';
 import { mayAdminister } from '../parts/mode.js';
+import { actionButton } from '../parts/notice.js';
 import { LiveTable } from '../parts/table.js';
 
 /**
@@ -106,7 +107,8 @@ export async function view(page, _, signal) {
   );
   const refresh = async () => {
     const [{ list, verdict }, text] = await Promise.all([judgedMembers(), metrics()]).catch(async (error) => {
-      await refreshSession();
+      // If this fails too, the first error says why.
+      await refreshSession().catch(() => {});
       shownVerdict = '';
       fill(verdictPlace, outageView());
       throw error;
@@ -140,7 +142,12 @@ export async function view(page, _, signal) {
       { class: 'head' },
       h('h1', {}, 'Members'),
       summary,
-      mayAdminister() && h('button', { class: 'main', onclick: change(({ add }) => add(), refresh) }, 'Add a member'),
+      mayAdminister() &&
+        actionButton(
+          'Add a member',
+          change(({ add }) => add(), refresh),
+          { class: 'main' },
+        ),
     ),
     fault,
     verdictPlace,
@@ -265,9 +272,13 @@ const change = (work, refresh) => () => import('../parts/changes.js').then(work)
  */
 function actions(row, all, refresh) {
   const { member } = row;
-  /** @type {(title: string, name: 'promote' | 'moveLeader' | 'replace' | 'remove', disabled?: boolean) => HTMLElement} */
+  /** @type {(title: string, name: 'promote' | 'moveLeader' | 'replace' | 'remove' | 'startCommand', disabled?: boolean) => HTMLElement} */
   const button = (title, name, disabled = false) =>
-    h('button', { disabled, onclick: change((changes) => changes[name](latest()), refresh) }, title);
+    actionButton(
+      title,
+      change((changes) => changes[name](latest()), refresh),
+      { disabled },
+    );
   const latest = () => all().find((each) => each.id === member.id) ?? member;
   const isVoter = member.name !== '' && !member.isLearner;
   return h(
@@ -275,6 +286,7 @@ function actions(row, all, refresh) {
     { class: 'buttons' },
     member.isLearner && !member.isReplica && member.name !== '' && button('Promote', 'promote', !member.isUp),
     isVoter && !member.isLeader && member.isUp && button('Make leader', 'moveLeader'),
+    member.name === '' && button('Start command', 'startCommand'),
     isVoter && button('Replace', 'replace'),
     button('Remove', 'remove'),
   );

@@ -80,11 +80,7 @@ function controls(prefix, separator) {
   const between = h('input', { value: separator, size: 2, maxlength: 4, spellcheck: 'false' });
   const onsubmit = (/** @type {Event} */ event) => {
     event.preventDefault();
-    const before = location.hash;
     go('sizes', { separator: between.value === '/' ? '' : between.value, prefix: start.value });
-    if (location.hash === before) {
-      window.dispatchEvent(new Event('hashchange'));
-    }
   };
   return h(
     'form',

@@ -3,7 +3,7 @@ import { call } from '../parts/api.js';
 import { fromParameter, show, showText, toBytes } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
 import { fill, h } from '../parts/dom.js';
-import { faultView } from '../parts/fault.js';
+import { faultView, optional } from '../parts/fault.js';
 import { mayAdminister } from '../parts/mode.js';
 import { covers, nameOf, readPermissions, verbsOf } from '../parts/permissions.js';
 import { go } from '../parts/route.js';
@@ -14,7 +14,11 @@ const OFF = 'Authentication is off: every client may do everything. Turn it on w
 
 /** @type {import('../main.js').View} */
 export async function view(page, parameters, signal) {
-  const isOn = await call('/v3/auth/status', {}, { signal }).catch(() => null);
+  // Before 3.5, etcd lacks this call.
+  const status = call('/v3/auth/status', {}, { signal }).catch((error) =>
+    [5, 12].includes(error.code) ? null : Promise.reject(error),
+  );
+  const isOn = await optional('whether authentication is on', status);
   let latest = 0;
   const draw = async () => {
     const turn = ++latest;

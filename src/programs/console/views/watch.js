@@ -1,11 +1,12 @@
-import { call, PERMISSION_DENIED, stream, toKeyValue } from '../parts/api.js';
+import { call, PERMISSION_DENIED, toKeyValue } from '../parts/api.js';
 import { endOfPrefix, fromParameter, show, toBase64, toParameter } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
 import { fill, h } from '../parts/dom.js';
-import { faultView } from '../parts/fault.js';
+import { faultView, optional } from '../parts/fault.js';
 import { glance } from '../parts/previews.js';
 import { go, link } from '../parts/route.js';
 import { clock, markAt, marks, timeOf } from '../parts/times.js';
+import { follow } from '../parts/watch.js';
 
 /** Changes that are shown; older ones leave the page. */
 const MOST = 1000;
@@ -19,7 +20,8 @@ export async function view(page, parameters, signal) {
   const isExact = parameters.get('exact') === '1';
   const filter = (parameters.get('filter') ?? '').toLowerCase();
   const minutes = Number(parameters.get('minutes') ?? 0);
-  const [known, last] = await Promise.all([marks(signal), currentRevision(prefix, signal)]);
+  const times = minutes ? marks(signal) : optional('the times of revisions', marks(signal));
+  const [known, last] = await Promise.all([times, currentRevision(prefix, signal)]);
   let from = Number(parameters.get('revision') ?? 0);
   let since = '';
   if (minutes && known?.length) {
@@ -33,7 +35,7 @@ export async function view(page, parameters, signal) {
   const list = h('ol', { class: 'events', 'aria-live': 'off' });
   const hint = h('div', { class: 'hint' }, 'Changes appear here.');
   const state = h('p', { class: 'summary', role: 'status' });
-  let isPaused = false;
+  let [isPaused, trouble] = [false, 'Connecting…'];
   /** @type {any[]} */
   let waiting = [];
   const pause = h(
@@ -49,7 +51,7 @@ export async function view(page, parameters, signal) {
           waiting = [];
         }
 
-        tell('');
+        tell();
       },
     },
     'Pause',
@@ -62,10 +64,10 @@ export async function view(page, parameters, signal) {
     hint,
   );
 
-  const tell = (/** @type {string} */ fault) =>
+  const tell = () =>
     fill(
       state,
-      fault ||
+      trouble ||
         (isPaused && `Paused; ${waiting.length} ${waiting.length === 1 ? 'change waits' : 'changes wait'}`) ||
         since ||
         (from ? `From revision ${from} on` : 'Live'),
@@ -96,60 +98,30 @@ export async function view(page, parameters, signal) {
   };
 
   const tellCommand = () => told('watch', ...(isExact ? [] : ['--prefix']), prefix, ...(from ? [`--rev=${from}`] : []));
-  let next = from || last + 1;
-  const connect = () => {
-    if (signal.aborted) {
-      return;
-    }
-
-    const request = {
-      create_request: {
-        key: toBase64(prefix.length ? prefix : Uint8Array.of(0)),
-        range_end: isExact ? undefined : toBase64(endOfPrefix(prefix)),
-        start_revision: String(next),
-      },
-    };
-    const watch = stream('/v3/watch', request, {
-      onMessage: (result) => {
-        const compacted = Number(result.compact_revision ?? 0);
-        if (compacted > 0) {
-          next = from = compacted + 1;
-          since = `From revision ${from} on; what was before it is compacted`;
-          tell('');
-          tellCommand();
-          watch.close();
-          connect();
-        } else if (result.canceled) {
-          tell('The member ended the watch');
-          fill(hint, faultView(new Error((result.cancel_reason ?? '').replace(/^rpc error: .* desc = /, ''))));
-        } else if (result.events) {
-          next = Number(result.events.at(-1).kv.mod_revision) + 1;
-          const events = result.events.map((/** @type {object} */ event) => ({ ...event, received: Date.now() / 1000 }));
-          if (isPaused) {
-            waiting = [...waiting, ...events].slice(-MOST_WAITING);
-          } else {
-            add(events);
-          }
-
-          tell('');
-        }
-      },
-      onEnd: (reason) => {
-        if (/authentication failed|invalid auth token|user name is empty/.test(reason)) {
-          tell(`Click on the page to connect again: ${reason}`);
-          page.addEventListener('click', connect, { once: true, signal });
-          return;
-        }
-
-        tell(`Connecting again: ${reason}`);
-        setTimeout(connect, 1000);
-      },
-    });
-    signal.addEventListener('abort', watch.close, { once: true });
+  /** @type {Parameters<typeof follow>[2]} */
+  const listeners = {
+    onEvents: (arrived) => {
+      const events = arrived.map((event) => ({ ...event, received: Date.now() / 1000 }));
+      if (isPaused) {
+        waiting = [...waiting, ...events].slice(-MOST_WAITING);
+      } else {
+        add(events);
+      }
+    },
+    onCompacted: (revision) => {
+      from = revision + 1;
+      since = `From revision ${from} on; what was before it is compacted`;
+      tellCommand();
+    },
+    onState: (text, refusal) => {
+      trouble = text;
+      tell();
+      fill(hint, refusal ? faultView(refusal) : 'Changes appear here.');
+    },
   };
-  tell('');
+  tell();
   tellCommand();
-  connect();
+  await follow({ key: prefix, end: isExact ? undefined : endOfPrefix(prefix) }, from || last + 1, listeners, signal);
 }
 
 /**

@@ -39,18 +39,27 @@ public sealed class ConsoleTests
         string printed = await RunAsync(cluster, "quietLog", "edit", "history", "values", "text", "deletion", "links", "keyboard",
             "watch", "recent", "leases", "limits", "sizes", "load", "commands",
             "widths", "themes", "delivery", "otherSite", "firstView",
-            "undo", "refusedUndo", "afterCompaction", "slowTree", "phoneTree", "unknownAuthor", "foreignNames");
+            "undo", "refusedUndo", "afterCompaction", "slowTree", "phoneTree", "unknownAuthor", "foreignNames", "secondVoter");
         TestContext.Current.TestOutputHelper?.WriteLine(printed);
     }
 
     [Fact]
     [Interop]
     public Task Daily_work_on_keys_leases_and_users_succeeds_in_the_console_of_a_member() =>
-        WorkAsync(Programs.Etcd, "member", "moveAtRateLimit");
+        WorkAsync(Programs.Etcd, "member", "askedLogin", "moveAtRateLimit");
 
     [Fact]
     [Interop]
     public Task Daily_work_on_keys_leases_and_users_succeeds_with_Go_etcd() => WorkAsync(GoEtcd.Newest.Etcd, "etcdctl");
+
+    [Fact]
+    [Interop]
+    public async Task Every_page_shows_each_failed_request_and_outlasts_its_token()
+    {
+        await ConsoleBrowser.RequireAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--bcrypt-cost=4");
+        await RunAsync(cluster, "enableAuthentication member", "everyFailure", "differences");
+    }
 
     [Fact]
     [Interop]
@@ -107,8 +116,8 @@ public sealed class ConsoleTests
             });
         }
 
-        await RunAsync(cluster, $"many {count}", "searchMany 10000", "tooLargeToMove", "whichCluster", "exported", "manyLeases",
-            "openToAll");
+        await RunAsync(cluster, $"many {count}", "searchMany 10000", $"planForMany {count}", "whichCluster", "exported",
+            "manyLeases", "openToAll");
     }
 
     [Fact]
@@ -187,7 +196,7 @@ public sealed class ConsoleTests
         [
             $"enableAuthentication {host}", "previews", "largeValues", "search", "brokenJson", "newBinaryKey", "moveKey",
             "moveFolder", "moveLargeFolder", "importFile", "timeToLive", "revokeLease", "accounts", "ownAccess", "doubleClick",
-            "resentDeletion", "readOnlyWork", $"noRoomToMove {host}", .. further,
+            "resentDeletion", "readOnlyWork", "endedLogin", "truthfulPages", "leftUndo", $"noRoomToMove {host}", .. further,
         ]);
     }
 

@@ -3,6 +3,7 @@
 import * as access from './consoleAccess.mjs';
 import { finish } from './consoleBrowser.mjs';
 import * as calls from './consoleCalls.mjs';
+import * as failures from './consoleFailures.mjs';
 import * as incidents from './consoleIncidents.mjs';
 import * as keys from './consoleKeys.mjs';
 import * as maintenance from './consoleMaintenance.mjs';
@@ -19,6 +20,7 @@ import { enableAuthentication } from './consoleWork.mjs';
 const scenarios = {
   ...access,
   ...calls,
+  ...failures,
   ...incidents,
   ...keys,
   ...maintenance,

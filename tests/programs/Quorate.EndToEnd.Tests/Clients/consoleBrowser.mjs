@@ -54,7 +54,7 @@ export async function finish(name, scenario) {
 }
 
 /** Opens a console page. The scenario fails if the page raises an error or sends a request to a non-loopback address. */
-export async function open(place, { from = `${base}/console/`, ...options } = {}) {
+export async function open(place, { from = `${base}/console/`, prepare, ...options } = {}) {
   const context = await browser.newContext({ viewport: size, locale: 'en-GB', ...options });
   contexts.push(context);
   context.setDefaultTimeout(40_000);
@@ -68,6 +68,7 @@ export async function open(place, { from = `${base}/console/`, ...options } = {}
   page.on('dialog', (dialog) => (fault ??= new Error(`stored data opened a dialog: ${dialog.message()}`)));
   page.on('request', (request) => checkAddress(request.url()));
   page.on('websocket', (socket) => checkAddress(socket.url()));
+  await prepare?.(page);
   await page.goto(`${from}#/${place}`);
   return page;
 }
@@ -105,9 +106,10 @@ export function shownCommand(page, words) {
 }
 
 export async function logIn(page, name, password) {
-  await page.getByRole('dialog').getByLabel('User').fill(name);
-  await page.getByLabel('Password').fill(password);
-  await button(page.getByRole('dialog'), 'Log in').click();
+  const dialog = page.getByRole('dialog', { name: 'Log in' });
+  await dialog.getByLabel('User').fill(name);
+  await dialog.getByLabel('Password').fill(password);
+  await button(dialog, 'Log in').click();
 }
 
 const headers = {};

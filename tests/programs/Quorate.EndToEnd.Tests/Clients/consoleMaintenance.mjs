@@ -109,7 +109,7 @@ export async function quietLog(password) {
     ['key?key=/none', 'p:text("Nothing is known")'],
     ['watch', 'form'],
     ['leases', 'tbody.known', '/v3/lease/leases'],
-    ['limits', 'p:text("limit set")', '/v3/limit/list'],
+    ['limits', 'p:text("limit set")', '/quorate/console/limits'],
     ['load', 'figure', '/quorate/load'],
   ]) {
     await page.goto(`${base}/console/#/${place}`);

@@ -1,0 +1,103 @@
+import { ApiError, errorOf, host, session, UNAVAILABLE, withLogin } from './api.js';
+import { toBase64 } from './bytes.js';
+import { nextClick } from './dom.js';
+
+/** @typedef {{ key: Uint8Array, end?: Uint8Array }} Keys */
+
+const RECONNECT_MS = 1000;
+
+/** A member says that a watch has delivered all past changes only if it is asked, and ignores a request that comes too early. */
+const ASK_AGAIN_MS = 250;
+const GIVE_UP_MS = 30_000;
+
+/**
+ * Runs one watch over a WebSocket. It fails with the reason if the member or the connection ends it.
+ *
+ * @param {Keys} keys
+ * @param {number} from The first revision.
+ * @param {(response: any) => unknown} onResponse Ends the watch by returning true.
+ * @param {{ signal: AbortSignal, isOfPast?: boolean }} options A watch of the past gets fragments, and reports of its progress.
+ * @returns {Promise<number>} The compacted revision if that has ended the watch; otherwise 0.
+ */
+export function watch({ key, end }, from, onResponse, { signal, isOfPast }) {
+  const keys = { key: toBase64(key.length ? key : Uint8Array.of(0)), range_end: end && toBase64(end) };
+  const request = { create_request: { ...keys, start_revision: String(from), fragment: isOfPast } };
+  return withLogin(() => {
+    signal.throwIfAborted();
+
+    // A script cannot set the headers of a WebSocket, so the token is sent as a subprotocol.
+    const socket = new WebSocket(`${host.replace(/^http/, 'ws')}/v3/watch`, session.token ? ['Bearer', session.token] : []);
+    const ended = new AbortController();
+    let [asking, heard, isRunning] = [0, performance.now(), false];
+    return new Promise((resolve, reject) => {
+      // Browsers do not tell why a handshake has failed.
+      const origin = `${location.protocol}//${location.hostname}:${location.port || (location.protocol === 'https:' ? 443 : 80)}`;
+      let reason = `no connection (behind a proxy that changes the Host header, the member needs --cors=${origin})`;
+      const ask = () =>
+        performance.now() - heard > GIVE_UP_MS
+          ? reject(new ApiError('the member does not say whether these are all changes', UNAVAILABLE))
+          : socket.send(JSON.stringify({ progress_request: {} }));
+      socket.onopen = () => {
+        reason = 'the connection ended';
+        socket.send(JSON.stringify(request));
+        asking = isOfPast ? setInterval(ask, ASK_AGAIN_MS) : 0;
+      };
+      socket.onmessage = ({ data }) => {
+        const { result, error } = JSON.parse(data);
+        if (Number(result?.compact_revision) > 0) {
+          resolve(Number(result.compact_revision));
+        } else if (error || result.canceled) {
+          const cause = result?.cancel_reason?.replace(/^rpc error: .* desc = /, '') ?? 'the member ended the watch';
+          const refusal = error ? errorOf(data, 0) : new ApiError(cause, 1);
+
+          // A watch that has run must be opened again from a later revision, which only the caller knows.
+          reject(isRunning && refusal.wantsLogin ? new ApiError('the login has ended', UNAVAILABLE) : refusal);
+        } else if (!ended.signal.aborted) {
+          [isRunning, heard] = [true, result.events ? performance.now() : heard];
+          if (onResponse(result) === true) {
+            resolve(0);
+          }
+        }
+      };
+      socket.onclose = () => reject(new ApiError(reason, UNAVAILABLE));
+      signal.addEventListener('abort', () => reject(signal.reason), { signal: ended.signal });
+    }).finally(() => (ended.abort(), clearInterval(asking), socket.close()));
+  });
+}
+
+/**
+ * Delivers all changes from a revision on until the signal ends it, across restarts and new logins.
+ *
+ * @param {Keys} keys
+ * @param {number} from
+ * @param {object} listeners
+ * @param {(events: any[]) => void} listeners.onEvents
+ * @param {(revision: number) => void} listeners.onCompacted The changes up to that revision are missed.
+ * @param {(state: string, refusal?: Error) => void} listeners.onState Empty while the watch runs.
+ * @param {AbortSignal} signal
+ */
+export async function follow(keys, from, { onEvents, onCompacted, onState }, signal) {
+  const onResponse = (/** @type {{ events?: any[] }} */ { events }) => {
+    if (events) {
+      from = Number(events.at(-1).kv.mod_revision) + 1;
+      onEvents(events);
+    }
+
+    onState('');
+  };
+  while (!signal.aborted) {
+    try {
+      const compacted = await watch(keys, from, onResponse, { signal });
+      from = compacted + 1;
+      onCompacted(compacted);
+    } catch (reason) {
+      const error = /** @type {ApiError} */ (reason);
+      const isRefused = error.code === 1 || error.isRefusedLogin;
+      onState(
+        isRefused ? 'Click on the page to connect again' : `Connecting again: ${error.message}`,
+        isRefused ? error : undefined,
+      );
+      await (isRefused ? nextClick(signal) : new Promise((resolve) => setTimeout(resolve, RECONNECT_MS)));
+    }
+  }
+}
