@@ -25,6 +25,9 @@ internal static class ConsoleRoutes
 
     private static readonly LargeRequestLimiter s_plans = new(1);
 
+    /// <summary>A copy or a rename may run for minutes, which must not stall the short requests of an import.</summary>
+    private static readonly LargeRequestLimiter s_moves = new(2);
+
     private static readonly Dictionary<string, Route> s_routes = new()
     {
         ["session"] = new(SessionRoute.DescribeAsync),
@@ -41,8 +44,8 @@ internal static class ConsoleRoutes
         ["undo/plan"] = new(UndoRoutes.PlanAsync, s_plans),
         ["undo/write"] = new(UndoRoutes.WriteAsync, s_plans, Writes: true, caller => caller.MaxMessageBytes),
         ["undo/check"] = new(UndoRoutes.CheckAsync, s_plans, Writes: true, caller => caller.MaxMessageBytes),
-        ["move/plan"] = new(MoveRoutes.PlanAsync, s_plans, Writes: true),
-        ["move/write"] = new(MoveRoutes.WriteAsync, s_plans, Writes: true),
+        ["move/plan"] = new(MoveRoutes.PlanAsync, s_moves, Writes: true),
+        ["move/write"] = new(MoveRoutes.WriteAsync, s_moves, Writes: true),
         ["import/plan"] = new(ImportRoute.PlanAsync, s_plans, Writes: true, _ => ImportRoute.MaxFileBytes),
     };
 
