@@ -46,6 +46,12 @@ internal sealed class WatchReader : IDisposable
     private bool _isStarted;
     private bool _needsFragments;
 
+    /// <summary>The endpoints at which the token was tried since the watch last ran; null if none has refused it.</summary>
+    private HashSet<Endpoint>? _askedAboutToken;
+
+    /// <summary>The endpoint for the next stream; null to leave the choice to the balancing.</summary>
+    private Endpoint? _chosen;
+
     /// <summary>The last revision from which the events did not fit into this process's memory, and how often in a row.</summary>
     private (long Next, int Count) _shortages;
 
@@ -227,7 +233,8 @@ internal sealed class WatchReader : IDisposable
         }
 
         (Endpoint endpoint, CallOptions options) =
-            await Cluster.PrepareStreamAsync(_headers, StartTimeLeft, _cancellation).ConfigureAwait(false);
+            await Cluster.PrepareStreamAsync(_headers, StartTimeLeft, _cancellation, _chosen).ConfigureAwait(false);
+        _chosen = null;
         _leaderlessSince = RunsWithoutLeader && endpoint.LacksLeader ? _client.Options.NetworkTime.GetTimestamp() : null;
         if (_leaderlessSince is not null)
         {
@@ -324,7 +331,7 @@ internal sealed class WatchReader : IDisposable
             return new WatchResponse { Header = response.Header, Canceled = true, CancelReason = EtcdErrors.Compacted.Message };
         }
 
-        (_isStarted, _failures, _refusals, _tokens) = (true, 0, 0, 0);
+        (_isStarted, _failures, _refusals, _tokens, _askedAboutToken) = (true, 0, 0, 0, null);
         if (!response.Created)
         {
             // A progress report for a whole shared stream may not apply to this watch. WatchProgressTracker decides whether it
@@ -370,7 +377,7 @@ internal sealed class WatchReader : IDisposable
             return next is not null;
         }
 
-        if (!MayReopen || !TryReauthenticate(end.CancelReason))
+        if (!MayReopen || !(TryReauthenticate(end.CancelReason) || TryTokenElsewhere(end.CancelReason)))
         {
             return await TryOutlastAsync(EtcdClient.Refusal(end.CancelReason)).ConfigureAwait(false);
         }
@@ -381,6 +388,28 @@ internal sealed class WatchReader : IDisposable
 
     private bool TryReauthenticate(string error) => ClusterConnection.NeedsLogin(error, _route?.Token)
         && _tokens++ < MostTokens && Cluster.TryReauthenticate(error, _route?.Token);
+
+    /// <summary>
+    /// Chooses another member for a token that this client cannot replace, such as one that a proxy forwards. A simple token
+    /// expires at each member on its own, and a new member may never have known it. Returns false when all were asked.
+    /// </summary>
+    private bool TryTokenElsewhere(string error)
+    {
+        if (ErrorTable.KindOf(error) != EtcdErrorKind.InvalidAuthToken || _client.Options.User is not null)
+        {
+            return false;
+        }
+
+        (_askedAboutToken ??= []).Add(Endpoint!);
+        if ((_chosen = Cluster.Endpoints.FindOtherThan(_askedAboutToken)) is null)
+        {
+            return false;
+        }
+
+        // It counts as asked even if its stream fails, so that a member in trouble cannot keep the watch waiting.
+        _askedAboutToken.Add(_chosen);
+        return true;
+    }
 
     /// <summary>
     /// Handles a refusal because a limit or the member's memory is exhausted, and returns whether to try again. The watch tries

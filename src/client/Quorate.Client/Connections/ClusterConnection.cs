@@ -118,10 +118,10 @@ internal class ClusterConnection : IAsyncDisposable
         return (call(endpoint.Connection.Streams, options), endpoint);
     }
 
-    /// <summary>Logs in and chooses an endpoint for a stream.</summary>
+    /// <summary>Logs in and chooses an endpoint for a stream, unless the caller has chosen one.</summary>
     /// <inheritdoc cref="OpenAsync"/>
     public async Task<(Endpoint Endpoint, CallOptions Options)> PrepareStreamAsync(Metadata? headers, TimeSpan? limit,
-        CancellationToken cancellation)
+        CancellationToken cancellation, Endpoint? chosen = null)
     {
         var deadline = new Deadline(Options, limit ?? (Options.CallTimeout > TimeSpan.Zero ? Options.CallTimeout : null));
         await AuthenticateAsync(limit, cancellation).ConfigureAwait(false);
@@ -131,7 +131,7 @@ internal class ClusterConnection : IAsyncDisposable
             options = options.WithHeaders([.. options.Headers ?? [], .. headers]);
         }
 
-        Endpoint endpoint = await Endpoints.NextAsync(deadline, cancellation).ConfigureAwait(false);
+        Endpoint endpoint = chosen ?? await Endpoints.NextAsync(deadline, cancellation).ConfigureAwait(false);
         _ = endpoint.ExpectResponseAsync();
         return (endpoint, options);
     }

@@ -107,6 +107,11 @@ internal sealed class EndpointPool : IDisposable
         Choose(endpoints[(StartOf(endpoints, 0) + 1) % endpoints.Length]);
     }
 
+    /// <summary>Returns an endpoint outside a set, preferably a ready one; null if all the others have failed.</summary>
+    public Endpoint? FindOtherThan(IReadOnlySet<Endpoint> excluded) => _endpoints
+        .Where(each => each.State != EndpointState.Failed && !excluded.Contains(each))
+        .MinBy(each => each.State != EndpointState.Ready);
+
     /// <summary>Replaces the endpoints. Calls that are in flight at the old ones can finish.</summary>
     public void Replace(IReadOnlyList<string> names)
     {
