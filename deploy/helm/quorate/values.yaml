@@ -1,4 +1,8 @@
-# All objects are named after the Helm release. deploy/kubernetes.md describes the procedures.
+# deploy/kubernetes.md describes the procedures.
+
+# The NAME after which all objects are named; by default that of the Helm release. In a parent chart, set it before you install,
+# for example to "{{ .Release.Name }}-etcd". Never change it later: that gives a new cluster with empty volumes.
+fullnameOverride: ""
 
 # Required: the image of a release in your registry, such as registry.example/quorate:VERSION.
 image: ""
@@ -27,7 +31,7 @@ resources:
 # Mutual TLS for clients and peers. Choose it before you create the cluster.
 tls:
   enabled: true
-  # A Secret whose entry cluster.secret is from "etcdctl cluster secret new". The default is RELEASE-secret.
+  # A Secret whose entry cluster.secret is from "etcdctl cluster secret new". The default is NAME-secret.
   clusterSecret: ""
   # More names for the members' certificates, such as that of a load balancer.
   hosts: []
@@ -49,7 +53,7 @@ readinessProbe: {}
 
 # even: a node gets a second member only when every node has one. required: never. preferred: whenever no other node fits.
 spread: even
-# More constraints for the members. Their label app.kubernetes.io/name is the name of the release.
+# More constraints for the members. Their label app.kubernetes.io/name is NAME.
 topologySpreadConstraints: []
 
 # These apply to all pods: the members, the backup and the rescue pod.
@@ -69,7 +73,7 @@ securityContext: {}
 # Leaves out runAsUser, runAsGroup and fsGroup (all 1654), so that OpenShift can assign them.
 openShift: false
 
-# The Service RELEASE-client. Add the name of a load balancer to tls.hosts.
+# The Service NAME-client. Add the name of a load balancer to tls.hosts.
 service:
   # ClusterIP by default, or NodePort or LoadBalancer.
   type: ""

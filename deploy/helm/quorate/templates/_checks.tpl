@@ -11,7 +11,7 @@ Refuses an upgrade that would interrupt the running cluster. "helm template" and
 data must never depend on it.
 */}}
 {{- define "quorate.checkUpgrade" -}}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorate.name" .) }}
   {{- $members := min .spec.replicas $.Values.replicas }}
   {{- $ready := int64 .status.readyReplicas }}
 

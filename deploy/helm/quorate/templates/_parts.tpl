@@ -1,3 +1,11 @@
+{{/*
+The name of the cluster, after which all objects are named and by which its pods are selected. The default cannot depend on whether
+there is a parent chart: under "helm template", an upgrade looks like an installation, and a new name is a new, empty cluster.
+*/}}
+{{- define "quorate.name" -}}
+{{ tpl (.Values.fullnameOverride | default "") . | default .Release.Name }}
+{{- end }}
+
 {{- define "quorate.scheme" -}}
 {{ ternary "https" "http" .Values.tls.enabled }}
 {{- end }}
@@ -12,7 +20,7 @@
 topologyKey: {{ last . }}
 labelSelector:
   matchLabels:
-    app.kubernetes.io/name: {{ (first .).Release.Name }}
+    app.kubernetes.io/name: {{ include "quorate.name" (first .) }}
 {{- end }}
 
 {{/* Takes two maps. The defaults are not in values.yaml, because "helm upgrade --reuse-values" would omit new ones. */}}
@@ -98,7 +106,7 @@ readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 2, time
 {{- define "quorate.tlsVolume" -}}
 - name: tls
   secret:
-    secretName: {{ coalesce .profileSecret .Values.tls.secretName .Values.tls.clusterSecret (print .Release.Name "-secret") }}
+    secretName: {{ coalesce .profileSecret .Values.tls.secretName .Values.tls.clusterSecret (print (include "quorate.name" .) "-secret") }}
     defaultMode: 0440
 {{- end }}
 
@@ -118,7 +126,7 @@ resources:
 env:
   {{- include "quorate.variables" . | nindent 2 }}
   - name: ETCDCTL_ENDPOINTS
-    value: {{ include "quorate.scheme" . }}://{{ .Release.Name }}-client.$(NAMESPACE).svc:2379
+    value: {{ include "quorate.scheme" . }}://{{ include "quorate.name" . }}-client.$(NAMESPACE).svc:2379
   # A snapshot is checked in a temporary file.
   - name: TMPDIR
     value: /var/lib/scratch

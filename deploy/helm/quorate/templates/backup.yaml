@@ -1,24 +1,25 @@
+{{- $cluster := include "quorate.name" . -}}
 {{- if .Values.backup.enabled -}}
 {{- if and .Values.backup.profileSecret (or .Values.tls.secretName (not .Values.tls.enabled)) }}
   {{- fail "backup.profileSecret needs a cluster secret: tls.enabled, and no tls.secretName" }}
 {{- end }}
-{{- $context := dict "Values" .Values "Release" .Release "profileSecret" .Values.backup.profileSecret -}}
+{{- $context := set (pick . "Values" "Release" "Chart" "Template") "profileSecret" .Values.backup.profileSecret -}}
 # A continuous backup. As a StatefulSet it never runs twice, and its volume outlasts it.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}-backup
+  name: {{ $cluster }}-backup
 spec:
   replicas: {{ ternary 0 1 .Values.rescue.enabled }}
-  serviceName: {{ .Release.Name }}-backup
+  serviceName: {{ $cluster }}-backup
   # Otherwise a pod that fails because of a wrong setting would not get the corrected one.
   podManagementPolicy: Parallel
   selector:
     matchLabels:
-      app.kubernetes.io/name: {{ .Release.Name }}-backup
+      app.kubernetes.io/name: {{ $cluster }}-backup
   template:
     metadata:
-      {{- include "quorate.podMetadata" (list . (print .Release.Name "-backup")) | nindent 6 }}
+      {{- include "quorate.podMetadata" (list . (print $cluster "-backup")) | nindent 6 }}
     spec:
       {{- with .Values.nodeAffinity }}
       affinity:

@@ -1,10 +1,11 @@
+{{- $cluster := include "quorate.name" . -}}
 # Draining nodes stops one member at a time, and none while another one is down.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $cluster }}
 spec:
   maxUnavailable: 1
   selector:
     matchLabels:
-      app.kubernetes.io/name: {{ .Release.Name }}
+      app.kubernetes.io/name: {{ $cluster }}

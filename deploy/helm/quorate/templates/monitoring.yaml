@@ -1,8 +1,9 @@
+{{- $cluster := include "quorate.name" . -}}
 {{- if .Values.monitoring.enabled -}}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $cluster }}
   labels: {{ toJson .Values.monitoring.labels }}
 spec:
   jobLabel: app.kubernetes.io/name
@@ -10,7 +11,7 @@ spec:
     matchExpressions:
       - key: app.kubernetes.io/name
         operator: In
-        values: [{{ .Release.Name }}, {{ .Release.Name }}-backup]
+        values: [{{ $cluster }}, {{ $cluster }}-backup]
   podMetricsEndpoints:
     - port: metrics
 {{- range $name, $rules := .Values.monitoring.rules }}
@@ -18,9 +19,9 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ $.Release.Name }}-{{ $name }}
+  name: {{ $cluster }}-{{ $name }}
   labels: {{ toJson $.Values.monitoring.labels }}
 spec:
-  {{- $rules | replace `job="etcd` (printf `namespace="%s", job="%s` $.Release.Namespace $.Release.Name) | nindent 2 }}
+  {{- $rules | replace `job="etcd` (printf `namespace="%s", job="%s` $.Release.Namespace $cluster) | nindent 2 }}
 {{- end }}
 {{- end }}

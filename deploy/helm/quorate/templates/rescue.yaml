@@ -1,11 +1,12 @@
+{{- $cluster := include "quorate.name" . -}}
 {{- if .Values.rescue.enabled -}}
-{{- $member := print .Release.Name "-" .Values.rescue.member -}}
+{{- $member := print $cluster "-" .Values.rescue.member -}}
 # A pod in which "kubectl exec" runs etcdutl on the volume of {{ $member }}. By itself it changes nothing.
 apiVersion: v1
 kind: Pod
 metadata:
-  name: {{ .Release.Name }}-rescue
-  {{- include "quorate.podMetadata" (list . (print .Release.Name "-rescue")) | nindent 2 }}
+  name: {{ $cluster }}-rescue
+  {{- include "quorate.podMetadata" (list . (print $cluster "-rescue")) | nindent 2 }}
 spec:
   # While that member runs, its volume can be mounted only on its node.
   affinity:
@@ -34,6 +35,6 @@ spec:
     {{- if and .Values.backup.enabled (not .Values.backup.s3) }}
     - name: backup
       persistentVolumeClaim:
-        claimName: backup-{{ .Release.Name }}-backup-0
+        claimName: backup-{{ $cluster }}-backup-0
     {{- end }}
 {{- end }}

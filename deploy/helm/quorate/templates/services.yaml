@@ -1,13 +1,14 @@
+{{- $cluster := include "quorate.name" . -}}
 # Gives each pod a name of its own, and resolves to all of them. Pods need their names to join, before they are ready.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $cluster }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
   selector:
-    app.kubernetes.io/name: {{ .Release.Name }}
+    app.kubernetes.io/name: {{ $cluster }}
   ports:
     - name: client
       port: 2379
@@ -18,7 +19,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-client
+  name: {{ $cluster }}-client
   {{- with (.Values.service).annotations }}
   annotations: {{ toJson . }}
   {{- end }}
@@ -27,7 +28,7 @@ spec:
   type: {{ . }}
   {{- end }}
   selector:
-    app.kubernetes.io/name: {{ .Release.Name }}
+    app.kubernetes.io/name: {{ $cluster }}
   ports:
     - name: client
       port: 2379

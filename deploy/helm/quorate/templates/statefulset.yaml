@@ -1,3 +1,4 @@
+{{- $cluster := include "quorate.name" . -}}
 {{- include "quorate.checkTls" .Values.tls -}}
 {{- include "quorate.checkUpgrade" . -}}
 {{- $scheme := include "quorate.scheme" . -}}
@@ -5,10 +6,10 @@
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ $cluster }}
 spec:
   replicas: {{ .Values.replicas }}
-  serviceName: {{ .Release.Name }}
+  serviceName: {{ $cluster }}
   # No member is ready without a majority, so no pod may wait for the one before it.
   podManagementPolicy: Parallel
   # A rollout gives clients this long to return to a restarted member before it stops the next one.
@@ -18,10 +19,10 @@ spec:
       partition: {{ .Values.rollout.partition }}
   selector:
     matchLabels:
-      app.kubernetes.io/name: {{ .Release.Name }}
+      app.kubernetes.io/name: {{ $cluster }}
   template:
     metadata:
-      {{- include "quorate.podMetadata" (list . .Release.Name) | nindent 6 }}
+      {{- include "quorate.podMetadata" (list . $cluster) | nindent 6 }}
     spec:
       {{- include "quorate.pod" . | nindent 6 }}
       {{- with .Values.serviceAccountName }}
@@ -80,7 +81,7 @@ spec:
             {{- else if .Values.tls.enabled }}
             {{- $hosts := .Values.tls.hosts }}
             {{- range list "" ".$(NAMESPACE)" ".$(NAMESPACE).svc" ".$(NAMESPACE).svc.cluster.local" }}
-            {{- $hosts = append $hosts (print $.Release.Name "-client" .) }}
+            {{- $hosts = append $hosts (print $cluster "-client" .) }}
             {{- end }}
             - --cluster-secret=/run/tls/cluster.secret
             - --cluster-secret-hosts={{ join "," $hosts }}
@@ -97,7 +98,7 @@ spec:
                   fieldPath: metadata.name
             {{- include "quorate.variables" . | nindent 12 }}
             - name: SERVICE
-              value: {{ .Release.Name }}.$(NAMESPACE).svc
+              value: {{ $cluster }}.$(NAMESPACE).svc
             # The volume's own folder belongs to root.
             - name: ETCD_DATA_DIR
               value: /var/lib/etcd/{{ .Values.dataFolder }}
