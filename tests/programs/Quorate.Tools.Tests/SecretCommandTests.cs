@@ -92,6 +92,23 @@ public sealed class SecretCommandTests : IDisposable
         await SucceedsAsync($"--profile=~/p {Patient} member list");
     }
 
+    [Fact]
+    [LinuxOnly]
+    public async Task Issuing_warns_of_the_copied_endpoints_at_which_no_member_answers()
+    {
+        await using EtcdServer server = await StartAsync();
+        string live = $"{server.ClientUrls[0]}", dead = $"unixs://{_directory}/localhost";
+        await SucceedsAsync($"--cluster-secret=~/s --endpoints={live} cluster issue root --out=~/current");
+        await SucceedsAsync($"--cluster-secret=~/s --endpoints={live},{dead} cluster issue root --out=~/old");
+
+        await SucceedsAsync($"--cluster-secret=~/s --profile=~/current {Patient} cluster issue a --out=~/a");
+        (int code, _, string error) = await RunAsync($"--cluster-secret=~/s --profile=~/old {Patient} cluster issue b --out=~/b");
+
+        Assert.Equal(0, code);
+        Assert.StartsWith($"Warning: no member answers at {dead}, which the new profile has from {_directory}/old.", error);
+        Assert.Equal([live, dead], new ClientProfile($"{_directory}/b").Endpoints);
+    }
+
     [Theory]
     [InlineData("all,a,https://b:2379", "a,b")]
     [InlineData("all", "all")]

@@ -147,6 +147,22 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         return new EtcdClient(adjust?.Invoke(options) ?? options);
     }
 
+    /// <summary>Whether a member answers at an endpoint within --command-timeout. A refusal counts as an answer.</summary>
+    public async Task<bool> AnswersAsync(string endpoint)
+    {
+        await using EtcdClient client =
+            CreateClient(Connection, [endpoint], waits: false, adjust: options => options with { CallTimeout = CommandTimeout });
+        try
+        {
+            await WaitForMemberAsync(client, CancellationToken.None).ConfigureAwait(false);
+            return true;
+        }
+        catch (EtcdException error)
+        {
+            return error.Code is not (StatusCode.Unavailable or StatusCode.DeadlineExceeded);
+        }
+    }
+
     /// <summary>Connects, makes one call, and returns the response.</summary>
     public async Task<T> CallAsync<T>(Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call, bool isRead = false)
     {

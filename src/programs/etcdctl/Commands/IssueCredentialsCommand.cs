@@ -8,7 +8,7 @@ using Quorate.Tools;
 
 namespace Quorate.Etcdctl.Commands;
 
-/// <summary>The command "cluster issue", which signs credentials with the cluster secret. It calls no member.</summary>
+/// <summary>The command "cluster issue", which signs credentials with the cluster secret. It needs no member.</summary>
 internal sealed class IssueCredentialsCommand(CtlContext context, ClusterSecret secret, string name)
 {
     private static readonly Flag<string> s_for = Flag.Choice("for", "user", ["user", "json", "proxy", "member"],
@@ -100,6 +100,26 @@ internal sealed class IssueCredentialsCommand(CtlContext context, ClusterSecret 
         else
         {
             Write([(ChoosePath(".profile"), profile)], directory: null);
+        }
+
+        if (!_flags.IsSet(ConnectionFlags.EndpointUrls) && !_flags.IsSet(ConnectionFlags.DiscoverySrv))
+        {
+            await WarnOfSilentAsync(endpoints).ConfigureAwait(false);
+        }
+    }
+
+    /// <summary>
+    /// Checks endpoints that were copied from a profile, whose members may have been replaced since. They are not left out,
+    /// because a member may only be down, and the secret may be kept on a computer that reaches none.
+    /// </summary>
+    private async Task WarnOfSilentAsync(IReadOnlyList<string> endpoints)
+    {
+        bool[] answers = await Task.WhenAll(endpoints.Select(context.AnswersAsync)).ConfigureAwait(false);
+        if (endpoints.Where((_, index) => !answers[index]).ToArray() is [_, ..] silent)
+        {
+            await Console.Error.WriteLineAsync($"Warning: no member answers at {string.Join(", ", silent)}, which the new "
+                + $"profile has from {_flags.Get(ConnectionFlags.ProfileFile)}. If members were replaced, correct the endpoints "
+                + "in both files.").ConfigureAwait(false);
         }
     }
 
