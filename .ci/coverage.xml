@@ -6,7 +6,7 @@
         <ModulePath>.*/(Quorate\.[^/]*|etcd|etcdctl|etcdutl)\.dll$</ModulePath>
       </Include>
       <Exclude>
-        <ModulePath>.*/[^/]*\.(Tests|Simulation|Fuzzing|Workload)[^/]*\.dll$</ModulePath>
+        <ModulePath>.*/[^/]*\.(Tests|Simulation|Fuzzing|Workload|WebWorkload)[^/]*\.dll$</ModulePath>
       </Exclude>
     </ModulePaths>
     <Sources>

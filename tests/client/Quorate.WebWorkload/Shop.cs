@@ -1,0 +1,16 @@
+namespace Quorate.WebWorkload;
+
+/// <summary>The web application that the manual tests with <c>WebApplicationFactory</c>, which needs an entry point.</summary>
+public sealed class Shop
+{
+    public static void Main(string[] args)
+    {
+        WebApplicationBuilder builder = WebApplication.CreateBuilder(args);
+        builder.Logging.ClearProviders();
+        builder.Configuration.AddEtcd("settings/shop/");
+        builder.Services.AddEtcdClient("etcd");
+        WebApplication app = builder.Build();
+        app.MapGet("/greeting", (IConfiguration settings) => settings["Greeting"]);
+        app.Run();
+    }
+}
