@@ -13,7 +13,7 @@ namespace Quorate.Mvcc.Tests;
 /// </summary>
 public sealed class LazyResponseTests : IDisposable
 {
-    private const int Keys = 2000;
+    private const int Keys = 4000;
 
     private readonly FakeTimeProvider _time = new();
     private readonly TestStore _store = new(new SimulatedDisk(1).Mount(), "/db");

@@ -1,162 +1,268 @@
 using System.Buffers.Binary;
+using System.Runtime.CompilerServices;
 using Quorate.Mvcc.Indexing;
 using SortTarget = Quorate.Protocol.RangeRequest.Types.SortTarget;
 
 namespace Quorate.Mvcc.Reading;
 
 /// <summary>
-/// Sorts the keys of a range with a heap, so that the work comes in small steps, and a limit bounds the memory. Keys with equal
-/// fields stay in the order in which they were added.
+/// Sorts the keys of a range by merging linked runs. The work comes in small steps, and a limit bounds the memory. Keys with
+/// equal fields stay in the order in which they were added.
 /// </summary>
-internal sealed class RangeKeySorter : IComparer<RangeKeySorter.Candidate>
+/// <remarks>
+/// Values are sorted by offset-value coding. The code of a value says in which column of four bytes it first differs from its
+/// predecessor in the run, and what it has there. In a merge, the codes of both heads refer to the value that was taken last. If
+/// they differ, the lower one comes first, and the other is also the right code behind it. So values are read only if their codes
+/// are equal, which happens a few times for each key, however long the beginnings that they share.
+/// </remarks>
+/// <param name="capacity">The number of keys to keep: those that come first in the sort order.</param>
+internal sealed class RangeKeySorter(MovableReadHold read, ReadPosition position, SortTarget target, bool descends, long capacity)
 {
-    /// <summary>
-    /// The bytes that are charged for one element of the heap, including the spare room of an array that grows by doubling.
-    /// </summary>
-    private const int PlaceSize = 64;
+    private const int None = -1;
+    private const int FirstSize = 16;
 
-    private const int PlacesPerCharge = 256;
+    /// <summary>The code of a value that equals its predecessor.</summary>
+    private const ulong Repeated = 0;
 
-    private readonly MovableReadHold _read;
-    private readonly ReadPosition _position;
-    private readonly SortTarget _target;
-    private readonly bool _descends;
-    private readonly long _capacity;
+    /// <summary>The work of moving a key in a merge, in the unit of <c>_comparedBytes</c>.</summary>
+    private const int BytesPerMove = RangeScan.BytesPerKey / 16;
 
-    /// <summary>
-    /// The candidates so far. The top of the heap is the one that would come last in the response, and so is dropped first.
-    /// </summary>
-    private readonly PriorityQueue<bool, Candidate> _heap;
-    private readonly SortedValueCache? _values;
-    private int _added;
+    private readonly SortedValueCache? _values = target == SortTarget.Value ? new(read) : null;
+
+    /// <summary>The sorted runs, in the order in which their keys were added. Each is shorter than the one before it.</summary>
+    private readonly List<Run> _runs = [];
+    private Node[] _nodes = new Node[FirstSize];
+    private int _usedNodes;
+    private int _freeNode = None;
+
+    /// <summary>What is left of the two runs that are being merged, and the result so far with its last node.</summary>
+    private (Run Earlier, Run Later, Run Result, int Last) _merge;
+
+    /// <summary>The last node of a run that has reached the capacity. No key that comes after it can be in the result.</summary>
+    private int _cutoff = None;
+    private long _added;
     private long _comparedBytes;
 
-    /// <param name="capacity">The number of keys to keep: those that come first in the sort order.</param>
-    public RangeKeySorter(MovableReadHold read, ReadPosition position, SortTarget target, bool descends, long capacity)
-    {
-        _read = read;
-        _position = position;
-        _target = target;
-        _descends = descends;
-        _capacity = capacity;
-        _heap = new PriorityQueue<bool, Candidate>(this);
-        _values = target == SortTarget.Value ? new SortedValueCache(read) : null;
-    }
+    public int Count { get; private set; }
 
-    public int Count => _heap.Count;
+    private bool IsStepOver => _comparedBytes >= RangeScan.FirstBatch * RangeScan.BytesPerKey;
 
-    /// <summary>Charges memory that the sort needs. If none is to spare, it first gives up its cache.</summary>
-    public void Charge(long bytes)
+    /// <summary>Adds the next key of the range. Call <see cref="TryMerge"/> until it returns false before the next one.</summary>
+    public void Add(in FoundKey key, Revision revision)
     {
-        if (_values is null || !_read.TryChargeSpare(bytes))
+        int node = Allocate();
+        _nodes[node] = new Node(FirstCodeOf(node, key, revision), key.Place.Holder, key.Place.Index, None);
+        if (_cutoff == None || PrecedesCutoff(node))
         {
-            _values?.Shrink();
-            _read.Charge(bytes);
+            _runs.Add(new Run(node, 1));
+        }
+        else
+        {
+            Free(node);
         }
     }
 
-    /// <summary>Adds the next key of the range. Returns the work done, in units of one visited key.</summary>
-    public int Add(in FoundKey key, Revision revision)
+    /// <summary>Does one step of the merges that are due. Returns false if none is left.</summary>
+    /// <param name="isComplete">Whether all keys were added, so that one run must remain.</param>
+    /// <param name="work">Grows by the work done, in units of one visited key.</param>
+    public bool TryMerge(bool isComplete, ref int work)
     {
-        _values?.Grow(_heap.Count);
-        var candidate = new Candidate(FieldOf(key, revision), key.Place.Holder, key.Place.Index, _added++);
-        if (_heap.Count == _capacity)
+        bool hasMore;
+        while ((hasMore = _merge.Earlier.Length + _merge.Later.Length > 0 || TryBeginMerge(isComplete)) && !IsStepOver)
         {
-            _heap.EnqueueDequeue(true, candidate);
-            return TakeWork();
+            Merge();
         }
 
-        if (_heap.Count % PlacesPerCharge == PlacesPerCharge - 1)
-        {
-            Charge(PlacesPerCharge * PlaceSize);
-        }
-
-        _heap.Enqueue(true, candidate);
-        return TakeWork();
-    }
-
-    /// <summary>Removes the key that comes last in the response. Returns the work done, in units of one visited key.</summary>
-    /// <param name="place">The <see cref="FoundKey.Place"/> of the removed key.</param>
-    public int RemoveLast(out (object, int) place)
-    {
-        if (_heap.Count % PlacesPerCharge == 0)
-        {
-            _read.Charge(-PlacesPerCharge * PlaceSize);
-        }
-
-        _heap.TryDequeue(out _, out Candidate last);
-        place = (last.Holder, last.Index);
-        if (_heap.Count == 0)
+        work += (int)(_comparedBytes / RangeScan.BytesPerKey);
+        _comparedBytes %= RangeScan.BytesPerKey;
+        if (isComplete && !hasMore)
         {
             _values?.Shrink();
         }
 
-        return TakeWork();
+        return hasMore;
     }
 
-    public int Compare(Candidate x, Candidate y)
+    /// <summary>Removes the first key, once all merges are complete. The last call gives the memory back.</summary>
+    public FoundKey RemoveFirst()
     {
-        int order = x.Field.CompareTo(y.Field);
-        if (order == 0 && _target == SortTarget.Value)
+        Node first = _nodes[_runs[0].Head];
+        _runs[0] = new Run(first.Next, --Count);
+        if (Count == 0)
         {
-            ReadOnlySpan<byte> one = ValueOf(x), other = ValueOf(y);
-            _comparedBytes += RangeScan.BytesPerKey + Math.Min(one.Length, other.Length);
-            order = one.SequenceCompareTo(other);
+            read.Charge(-(long)(_nodes.Length - FirstSize) * Unsafe.SizeOf<Node>());
+            _nodes = [];
         }
 
-        if (order == 0)
-        {
-            return y.Number.CompareTo(x.Number);
-        }
-
-        return _descends ? order : -order;
+        return FoundKey.At((first.Holder, first.Index));
     }
 
-    private ReadOnlySpan<byte> ValueOf(Candidate candidate)
+    private int Allocate()
     {
-        if (_values!.TryGet(candidate.Number, out ReadOnlySpan<byte> known))
+        Count++;
+        if (_freeNode is not None and int free)
+        {
+            _freeNode = _nodes[free].Next;
+            return free;
+        }
+
+        if (_usedNodes == _nodes.Length)
+        {
+            // If there is no memory to spare, the cache is given up first.
+            long bytes = (long)_nodes.Length * Unsafe.SizeOf<Node>();
+            if (_values is null || !read.TryChargeSpare(bytes))
+            {
+                _values?.Shrink();
+                read.Charge(bytes);
+            }
+
+            Array.Resize(ref _nodes, 2 * _nodes.Length);
+            _values?.Grow(_usedNodes);
+        }
+
+        return _usedNodes++;
+    }
+
+    private void Free(int node) => (_nodes[node].Next, _freeNode, Count) = (_freeNode, node, Count - 1);
+
+    /// <summary>Runs are merged when they are equally long, and when the keys exceed the capacity by half.</summary>
+    private bool TryBeginMerge(bool isComplete)
+    {
+        if (_runs is not [.., var earlier, var later]
+            || !(isComplete || later.Length >= earlier.Length || Count - capacity > capacity / 2))
+        {
+            return false;
+        }
+
+        _runs.RemoveRange(_runs.Count - 2, 2);
+        _merge = (earlier, later, default, None);
+        return true;
+    }
+
+    /// <summary>Continues the current merge until it or the step is over. It frees the nodes beyond the capacity.</summary>
+    private void Merge()
+    {
+        (Run earlier, Run later, Run result, int last) = _merge;
+        Node[] nodes = _nodes;
+        while (earlier.Length + later.Length > 0 && !IsStepOver)
+        {
+            _comparedBytes += BytesPerMove;
+            bool isFull = result.Length == capacity;
+            int node;
+            if (later.Length == 0 || (earlier.Length > 0 && (isFull || ComesFirst(earlier.Head, later.Head))))
+            {
+                (node, earlier) = (earlier.Head, new Run(nodes[earlier.Head].Next, earlier.Length - 1));
+            }
+            else
+            {
+                (node, later) = (later.Head, new Run(nodes[later.Head].Next, later.Length - 1));
+            }
+
+            if (isFull)
+            {
+                Free(node);
+            }
+            else if (last == None)
+            {
+                (result, last) = (new Run(node, 1), node);
+            }
+            else
+            {
+                (nodes[last].Next, result, last) = (node, result with { Length = result.Length + 1 }, node);
+            }
+        }
+
+        _merge = (earlier, later, result, last);
+        if (earlier.Length + later.Length == 0)
+        {
+            _runs.Add(result);
+            _cutoff = result.Length == capacity ? last : _cutoff;
+        }
+    }
+
+    /// <summary>Whether the head of the earlier run comes before that of the later one.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool ComesFirst(int earlier, int later)
+    {
+        (ulong one, ulong other) = (_nodes[earlier].Code, _nodes[later].Code);
+        return one != other || one == Repeated || _values is null ? one <= other : ValueComesFirst(earlier, later);
+    }
+
+    /// <summary>Compares two values whose codes are equal, and gives the second in order its code behind the first.</summary>
+    private bool ValueComesFirst(int earlier, int later)
+    {
+        (ulong one, ulong other) = CodesAtDifference(earlier, later);
+        _nodes[one <= other ? later : earlier].Code = Math.Max(one, other);
+        return one <= other;
+    }
+
+    private bool PrecedesCutoff(int node)
+    {
+        (ulong own, ulong cutoff) =
+            _values is null ? (_nodes[node].Code, _nodes[_cutoff].Code) : CodesAtDifference(node, _cutoff);
+        return own < cutoff;
+    }
+
+    /// <summary>Returns the codes of two values for the first column in which they differ.</summary>
+    private (ulong, ulong) CodesAtDifference(int first, int second)
+    {
+        ReadOnlySpan<byte> one = ValueOf(first);
+        ReadOnlySpan<byte> other = ValueOf(second);
+        int same = one.CommonPrefixLength(other);
+        _comparedBytes += RangeScan.BytesPerKey + same;
+        return same == one.Length && same == other.Length ? (Repeated, Repeated)
+            : (CodeOf(one, same / sizeof(uint)), CodeOf(other, same / sizeof(uint)));
+    }
+
+    /// <summary>
+    /// A later column gives a lower code, because its value is nearer to the predecessor. Within a column, the bytes decide, and
+    /// then their number, which is less than four at the end of a value.
+    /// </summary>
+    private ulong CodeOf(ReadOnlySpan<byte> value, int column)
+    {
+        const int LengthBits = 3;
+        const int ContentBits = 32 + LengthBits;
+        ReadOnlySpan<byte> rest = value[(column * sizeof(uint))..];
+        int length = Math.Min(rest.Length, sizeof(uint));
+        Span<byte> padded = [0, 0, 0, 0];
+        rest[..length].CopyTo(padded);
+        ulong content = ((ulong)BinaryPrimitives.ReadUInt32BigEndian(padded) << LengthBits) | (uint)length;
+        return (~(ulong)column << ContentBits) | (descends ? (1UL << ContentBits) - 1 - content : content);
+    }
+
+    private ReadOnlySpan<byte> ValueOf(int node)
+    {
+        if (_values!.TryGet(node, out ReadOnlySpan<byte> known))
         {
             return known;
         }
 
-        _position.TryGet(FoundKey.At((candidate.Holder, candidate.Index)), out Revision revision);
-        return _values.Load(candidate.Number, revision);
-    }
-
-    private int TakeWork()
-    {
-        int work = 1 + (int)(_comparedBytes / RangeScan.BytesPerKey);
-        _comparedBytes = 0;
-        return work;
+        position.TryGet(FoundKey.At((_nodes[node].Holder, _nodes[node].Index)), out Revision revision);
+        return _values.Load(node, revision);
     }
 
     /// <summary>
-    /// Returns a number that sorts like the field by which the range is sorted. For a value, it consists of the first eight
-    /// bytes, and ties are resolved by comparing the whole values. Keys are added in key order, so a count of them sorts like the
-    /// key.
+    /// Returns the code of a key that is alone in its run. Keys are added in key order, so a count of them sorts like the key.
     /// </summary>
-    private long FieldOf(in FoundKey key, Revision revision)
+    private ulong FirstCodeOf(int node, in FoundKey key, Revision revision)
     {
-        switch (_target)
+        if (_values is not null)
         {
-            case SortTarget.Version:
-                return _read.GenerationOf(key, revision).Version;
-            case SortTarget.Create:
-                return _read.GenerationOf(key, revision).Created;
-            case SortTarget.Mod:
-                return revision.Main;
-            case SortTarget.Value:
-                Span<byte> start = stackalloc byte[sizeof(long)];
-                start.Clear();
-                ReadOnlySpan<byte> value = _values!.Load(_added, revision);
-                value[..Math.Min(value.Length, start.Length)].CopyTo(start);
-                return BinaryPrimitives.ReadInt64BigEndian(start) ^ long.MinValue;
-            default:
-                return _added;
+            return CodeOf(_values.Load(node, revision), column: 0);
         }
+
+        long field = target switch
+        {
+            SortTarget.Version => read.GenerationOf(key, revision).Version,
+            SortTarget.Create => read.GenerationOf(key, revision).Created,
+            SortTarget.Mod => revision.Main,
+            _ => _added++,
+        };
+        return descends ? ~(ulong)field : (ulong)field;
     }
 
-    /// <summary>A key in the heap: the number by which it is sorted, and its <c>FoundKey.Place</c> in the index.</summary>
-    /// <param name="Number">The position of the key in key order, which breaks ties.</param>
-    internal readonly record struct Candidate(long Field, object Holder, int Index, int Number);
+    private readonly record struct Run(int Head, int Length);
+
+    /// <summary>A key: the code by which it is sorted, its <c>FoundKey.Place</c>, and the next node of its run.</summary>
+    private record struct Node(ulong Code, object Holder, int Index, int Next);
 }

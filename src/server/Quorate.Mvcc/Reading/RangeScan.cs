@@ -1,4 +1,3 @@
-using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Quorate.Mvcc.Indexing;
 using Quorate.Protocol;
@@ -91,19 +90,17 @@ internal sealed class RangeScan(MovableReadHold read, RangeRequest request, Read
             yield break;
         }
 
-        ranking.Charge((long)ranking.Count * Unsafe.SizeOf<(object, int)>());
-        var sorted = new (object, int)[ranking.Count];
-        for (int place = sorted.Length - 1; place >= 0; place--)
+        for (int work = 0; ranking.TryMerge(isComplete: true, ref work); work = 0)
         {
-            yield return ranking.RemoveLast(out sorted[place]);
+            yield return work;
         }
 
-        for (int from = 0; from < sorted.Length; from += Batch)
+        while (ranking.Count > 0)
         {
-            int count = Math.Min(Batch, sorted.Length - from);
-            for (int index = from; index < from + count; index++)
+            int count = Math.Min(Batch, ranking.Count);
+            for (int index = 0; index < count; index++)
             {
-                var key = FoundKey.At(sorted[index]);
+                FoundKey key = ranking.RemoveFirst();
                 position.TryGet(key, out Revision revision);
                 batch.Add(key, revision);
             }
@@ -111,8 +108,6 @@ internal sealed class RangeScan(MovableReadHold read, RangeRequest request, Read
             Flush(batch, firstKey: null);
             yield return count;
         }
-
-        read.Charge(-(long)sorted.Length * Unsafe.SizeOf<(object, int)>());
     }
 
     /// <summary>
@@ -141,7 +136,11 @@ internal sealed class RangeScan(MovableReadHold read, RangeRequest request, Read
                 firstOfNextPage = found == wanted ? key.Key : null;
                 if (ranking is not null)
                 {
-                    work += ranking.Add(key, revision);
+                    ranking.Add(key, revision);
+                    for (work++; ranking.TryMerge(isComplete: false, ref work); work = 0)
+                    {
+                        yield return work;
+                    }
                 }
                 else
                 {

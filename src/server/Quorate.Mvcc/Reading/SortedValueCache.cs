@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
+using Quorate.Storage.Bolt;
 
 namespace Quorate.Mvcc.Reading;
 
@@ -14,13 +15,18 @@ internal sealed class SortedValueCache
 
     private readonly MovableReadHold _read;
     private Place[] _places = new Place[FirstSize];
+    private BoltFinder? _finder;
 
     public SortedValueCache(MovableReadHold read)
     {
         _read = read;
 
         // The rows point into the read's view, and must not outlive it.
-        read.LeavingView += () => Array.Clear(_places);
+        read.LeavingView += () =>
+        {
+            Array.Clear(_places);
+            _finder = null;
+        };
     }
 
     /// <summary>Makes room for a number of keys, if there is memory to spare.</summary>
@@ -28,7 +34,7 @@ internal sealed class SortedValueCache
     {
         if (keys == _places.Length && _read.TryChargeSpare((long)keys * Unsafe.SizeOf<Place>()))
         {
-            _places = new Place[keys * 2];
+            Array.Resize(ref _places, keys * 2);
         }
     }
 
@@ -42,7 +48,7 @@ internal sealed class SortedValueCache
         }
     }
 
-    /// <param name="number">The key's position in the range.</param>
+    /// <param name="number">The number under which the sort keeps the key.</param>
     public bool TryGet(int number, out ReadOnlySpan<byte> value)
     {
         ref Place place = ref _places[number & (_places.Length - 1)];
@@ -52,7 +58,7 @@ internal sealed class SortedValueCache
 
     public ReadOnlySpan<byte> Load(int number, Revision revision)
     {
-        Row row = RowFetcher.Fetch(_read.View, revision);
+        Row row = RowFetcher.Fetch(_read.View, revision, _finder ??= _read.View.Finder());
         ReadOnlySpan<byte> value = RowCodec.Decode(row.Span).Value;
         _ = row.Span.Overlaps(value, out int start);
         _places[number & (_places.Length - 1)] = new Place(row, start, value.Length, number + 1);
