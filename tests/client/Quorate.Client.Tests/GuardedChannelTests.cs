@@ -73,6 +73,18 @@ public sealed class GuardedChannelTests
         Assert.Equal((StatusCode.ResourceExhausted, !isRead), (error.Code, error.MayHaveHappened));
     }
 
+    /// <summary>A buffer that fills the heap, however briefly, makes allocations fail on all other threads.</summary>
+    [Fact]
+    public void A_message_that_does_not_fit_is_refused_before_its_buffer_is_allocated()
+    {
+        const int Size = 90 << 20;
+        long before = GC.GetAllocatedBytesForCurrentThread();
+
+        Assert.Throws<InsufficientMemoryException>(() => DivertedMessage.Allocate(Size, heapLimit: 96 << 20));
+
+        Assert.InRange(GC.GetAllocatedBytesForCurrentThread() - before, 0, Size / 10);
+    }
+
     [Theory]
     [InlineData(10)]
     [InlineData(10_000)]

@@ -11,19 +11,22 @@ internal sealed class DivertedMessage(ArraySegment<byte> bytes, bool isRented) :
     /// <summary>Messages up to this size in bytes are received without a look at the heap.</summary>
     private const int MaxUnchecked = 1 << 20;
 
+    /// <summary>The bytes that a message leaves to the garbage collector and to other threads, unless the heap is tiny.</summary>
+    private const int Headroom = 16 << 20;
+
     public override int PayloadLength => bytes.Count;
 
     public ArraySegment<byte> Bytes => bytes;
 
     /// <summary>Allocates a message of this size, whose content is undefined.</summary>
+    /// <param name="heapLimit">The size of the heap in bytes; null for that of this process.</param>
     /// <exception cref="OutOfMemoryException">The heap cannot hold the message together with its parsed form.</exception>
-    public static DivertedMessage Allocate(int size)
+    public static DivertedMessage Allocate(int size, long? heapLimit = null)
     {
-        byte[] array = WeakArrayPool.Rent(size);
-
-        // The parsed form takes at least as much again. If only the parser noticed the shortage, it would first fill the heap,
-        // and the program's other threads would run out of memory too.
-        return size <= MaxUnchecked || HasRoomFor(size) ? new(new(array, 0, size), isRented: true)
+        // The parsed form takes at least as much again. The check comes before both: if either filled the heap even for a moment,
+        // the program's other threads would run out of memory too.
+        return size <= MaxUnchecked || HasRoomFor(2L * size, heapLimit ?? GC.GetGCMemoryInfo().TotalAvailableMemoryBytes)
+            ? new(new(WeakArrayPool.Rent(size), 0, size), isRented: true)
             : throw new InsufficientMemoryException();
     }
 
@@ -47,9 +50,9 @@ internal sealed class DivertedMessage(ArraySegment<byte> bytes, bool isRented) :
         }
     }
 
-    private static bool HasRoomFor(long size)
+    private static bool HasRoomFor(long size, long heapLimit)
     {
-        long mayBeUsed = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes - size;
+        long mayBeUsed = heapLimit - size - Math.Min(heapLimit / 8, Headroom);
         if (GC.GetTotalMemory(forceFullCollection: false) > mayBeUsed)
         {
             GC.Collect();
