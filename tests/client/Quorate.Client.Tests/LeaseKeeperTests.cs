@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Threading.Channels;
 using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Protocol;
@@ -15,14 +16,13 @@ public sealed class LeaseKeeperTests
     {
         var leases = new Leases();
         await using FakeServer server = await FakeServer.StartAsync(leases);
-        var time = new FakeTimeProvider();
+        var time = new ObservedTime();
         await using var client = new EtcdClient(Patient.Options with { Endpoints = [server.Endpoint], TimeProvider = time });
-        EtcdSession[] sessions = await Task.WhenAll(Enumerable.Range(0, 20).Select(_ => client.OpenSessionAsync(s_ttl)));
+        List<EtcdSession> sessions = [await client.OpenSessionAsync(s_ttl)];
+        await time.TimersUntilAsync(s_ttl / 6);
+        sessions.AddRange(await Task.WhenAll(Enumerable.Range(0, 20).Select(_ => client.OpenSessionAsync(s_ttl))));
         time.Advance(s_ttl / 2);
 
-        // The renewal loop may have started its timer only after the clock was advanced. Opening another session wakes the loop
-        // in that case.
-        await (await client.OpenSessionAsync(s_ttl)).DisposeAsync();
         await leases.RenewedAsync([.. sessions.Select(session => session.LeaseId)]);
         Assert.Equal(1, leases.Streams);
         foreach (EtcdSession session in sessions)
@@ -31,6 +31,30 @@ public sealed class LeaseKeeperTests
         }
 
         Assert.Equal(21, leases.Revoked);
+    }
+
+    /// <summary>Each round of the renewal loop visits all leases, and ends with a timer for the next renewal.</summary>
+    [Fact]
+    public async Task A_new_session_wakes_the_renewal_loop_only_if_it_is_due_before_all_others()
+    {
+        var leases = new Leases();
+        await using FakeServer server = await FakeServer.StartAsync(leases);
+        var time = new ObservedTime();
+        await using var client = new EtcdClient(Patient.Options with { Endpoints = [server.Endpoint], TimeProvider = time });
+        (TimeSpan late, TimeSpan soon) = (TimeSpan.FromSeconds(10), TimeSpan.FromSeconds(1));
+        await client.OpenSessionAsync(6 * late);
+        await time.TimersUntilAsync(late);
+
+        for (int count = 0; count < 20; count++)
+        {
+            await client.OpenSessionAsync(6 * late);
+        }
+
+        EtcdSession urgent = await client.OpenSessionAsync(6 * soon);
+
+        Assert.DoesNotContain(late, await time.TimersUntilAsync(soon));
+        time.Advance(soon);
+        await leases.RenewedAsync(urgent.LeaseId);
     }
 
     [Fact]
@@ -119,6 +143,23 @@ public sealed class LeaseKeeperTests
         await resumed.DisposeAsync();
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => other.ResumeSessionAsync(session.LeaseId));
         Assert.Equal(StatusCode.NotFound, error.Code);
+    }
+
+    private sealed class ObservedTime : FakeTimeProvider
+    {
+        private readonly Channel<TimeSpan> _timers = Channel.CreateUnbounded<TimeSpan>();
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period)
+        {
+            ITimer timer = base.CreateTimer(callback, state, dueTime, period);
+            _timers.Writer.TryWrite(dueTime);
+            return timer;
+        }
+
+        /// <summary>Waits for a timer of this length, in whole milliseconds, and returns those that began before it.</summary>
+        public Task<List<TimeSpan>> TimersUntilAsync(TimeSpan length) => _timers.Reader.ReadAllAsync()
+            .TakeWhile(due => (long)due.TotalMilliseconds != (long)length.TotalMilliseconds)
+            .ToListAsync().AsTask().WaitAsync(TimeSpan.FromSeconds(60));
     }
 
     private sealed class TimeWithoutTimers : FakeTimeProvider
