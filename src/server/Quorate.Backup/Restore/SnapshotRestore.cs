@@ -108,7 +108,7 @@ internal static class SnapshotRestore
             // A database and a full chunk both consist of whole sectors. So the hash after the database never spans two chunks,
             // and shows as a remainder of HashSize bytes in the last chunk.
             int data = count % Sector == HashSize ? count - HashSize : count;
-            hash.AppendData(chunk, 0, data);
+            hash.AppendData(chunk, 0, skipsCheck ? 0 : data);
             target.Write(length, chunk.AsSpan(0, data));
             target.StartWriteback(length, data);
             stored = chunk[data..count];

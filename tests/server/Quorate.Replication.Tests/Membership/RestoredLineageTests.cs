@@ -31,6 +31,11 @@ public sealed class RestoredLineageTests
         }));
     }
 
+    /// <summary>The hosts of one restore may run different releases.</summary>
+    [Fact]
+    public void A_restore_gives_the_lineage_that_earlier_releases_give() =>
+        Assert.Equal(0xe90ad48ab3eb089eUL, Restore(WithOldRevisions).Source);
+
     [Fact]
     public void Members_restored_with_different_snapshot_data_or_restore_flags_count_as_different_clusters()
     {
