@@ -25,6 +25,7 @@ internal static class GatewayCommand
 
     private static async Task<int> StartAsync(GatewayOptions options, IReadOnlyList<string> arguments)
     {
+        TcpGateway.ForwardOnPollingThreads();
         EtcdLog log = EtcdLog.Default;
         log.Info("Running: ", ("args", (string[])["etcd", .. arguments]));
         IReadOnlyList<SrvMemberAddress> targets;

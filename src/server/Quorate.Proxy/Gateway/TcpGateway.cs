@@ -1,6 +1,7 @@
 using System.Buffers;
 using System.Net;
 using System.Net.Sockets;
+using System.Runtime.CompilerServices;
 using Quorate.Client.Connections;
 using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Supervision;
@@ -25,6 +26,13 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
     private readonly Supervisor _supervisor = Supervisor.ForProcess(log);
     private int _turn = -1;
 
+    /// <summary>
+    /// Lets the threads that poll the sockets forward the data themselves, because waking another thread costs more than a small
+    /// message. It must be called before the process creates its first socket.
+    /// </summary>
+    public static void ForwardOnPollingThreads() =>
+        Environment.SetEnvironmentVariable("DOTNET_SYSTEM_NET_SOCKETS_INLINE_COMPLETIONS", "1");
+
     /// <summary>Forwards connections until cancelled.</summary>
     public async Task RunAsync(CancellationToken cancellation)
     {
@@ -33,7 +41,7 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
         {
             try
             {
-                Socket client = await listener.AcceptAsync(cancellation).ConfigureAwait(false);
+                Socket client = await OnPoolAsync(listener.AcceptAsync(cancellation).AsTask()).ConfigureAwait(false);
                 _supervisor.Observe("connection", ServeAsync(client, cancellation));
             }
             catch (OperationCanceledException)
@@ -179,13 +187,25 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
         limit.CancelAfter(s_connectTimeout);
         try
         {
-            return await Dialer.Default.ConnectAsync(new DnsEndPoint(target.Service.Host, target.Service.Port), limit.Token)
-                .ConfigureAwait(false);
+            var address = new DnsEndPoint(target.Service.Host, target.Service.Port);
+            return await OnPoolAsync(Dialer.Default.ConnectAsync(address, limit.Token)).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {
             throw new TimeoutException($"dial tcp {target.Address}: i/o timeout");
         }
+    }
+
+    /// <summary>A polling thread serves many connections, so work that may block or go on for long must leave it.</summary>
+    private static ConfiguredTaskAwaitable LeavePollingThread() => Task.CompletedTask.ConfigureAwait(
+        Thread.CurrentThread.IsThreadPoolThread ? ConfigureAwaitOptions.None : ConfigureAwaitOptions.ForceYielding);
+
+    /// <summary>Waits for a new connection, and continues on the thread pool, where a failure can be logged.</summary>
+    private static async Task<Socket> OnPoolAsync(Task<Socket> connecting)
+    {
+        await ((Task)connecting).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await LeavePollingThread();
+        return await connecting.ConfigureAwait(false);
     }
 
     /// <summary>Forwards the bytes that have arrived. Returns false if the sender has closed its connection.</summary>
@@ -215,7 +235,13 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
             // A receive without a buffer waits for data, so an idle connection holds no buffer.
             do
             {
-                await from.ReceiveAsync(Memory<byte>.Empty, cancellation).ConfigureAwait(false);
+                ValueTask<int> arrival = from.ReceiveAsync(Memory<byte>.Empty, cancellation);
+                if (arrival.IsCompleted)
+                {
+                    await LeavePollingThread();
+                }
+
+                await arrival.ConfigureAwait(false);
             }
             while (await ForwardAsync(from, to, cancellation).ConfigureAwait(false));
         }
