@@ -1,3 +1,4 @@
+using Quorate.EndToEnd.Tests.Clients.Kubernetes;
 using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Deployments;
