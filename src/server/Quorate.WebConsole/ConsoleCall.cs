@@ -21,6 +21,9 @@ internal sealed record ConsoleCall(ConsoleCaller Caller, JsonElement Body, Actio
 
     public bool Flag(string name) => Body.TryGetProperty(name, out JsonElement value) && value.ValueKind == JsonValueKind.True;
 
+    public long Revision() =>
+        long.TryParse(Text("revision"), out long number) ? number : throw new ArgumentException("the request has no revision");
+
     /// <summary>The field "member", which is a decimal id.</summary>
     public ulong MemberId() =>
         ulong.TryParse(Text("member"), out ulong id) ? id : throw new ArgumentException("the request has no valid member ID");

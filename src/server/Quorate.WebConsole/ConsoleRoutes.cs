@@ -26,7 +26,7 @@ internal static class ConsoleRoutes
     private static readonly LargeRequestLimiter s_plans = new(1);
 
     /// <summary>A copy or a rename may run for minutes, which must not stall the short requests of an import.</summary>
-    private static readonly LargeRequestLimiter s_moves = new(2);
+    private static readonly LargeRequestLimiter s_moves = new(4);
 
     private static readonly Dictionary<string, Route> s_routes = new()
     {
@@ -43,9 +43,9 @@ internal static class ConsoleRoutes
         ["export"] = new(ExportRoute.ExportAsync, new LargeRequestLimiter(1)),
         ["undo/plan"] = new(UndoRoutes.PlanAsync, s_plans),
         ["undo/write"] = new(UndoRoutes.WriteAsync, s_plans, Writes: true, caller => caller.MaxMessageBytes),
-        ["undo/check"] = new(UndoRoutes.CheckAsync, s_plans, Writes: true, caller => caller.MaxMessageBytes),
         ["move/plan"] = new(MoveRoutes.PlanAsync, s_moves, Writes: true),
         ["move/write"] = new(MoveRoutes.WriteAsync, s_moves, Writes: true),
+        ["import/check"] = new(ImportRoute.CheckAsync, s_plans, Writes: true, _ => ImportRoute.MaxFileBytes),
         ["import/plan"] = new(ImportRoute.PlanAsync, s_plans, Writes: true, _ => ImportRoute.MaxFileBytes),
     };
 
@@ -103,10 +103,10 @@ internal static class ConsoleRoutes
         int limit = int.CreateSaturating(MaxRequestBytes + base64Bytes);
         using JsonDocument body = RequestJson.Parse(await ReadAsync(input, limit, cancellation));
         JsonObject result = await RunAsync(route, caller, body.RootElement, output, cancellation);
-        if (caller.Client.Connection.HasRefusedToken
-            || caller is { Group: CallerPrivilegeLevel.Strangers, Client.Options.Token: not null })
+        if (!route.Writes && (caller.Client.Connection.HasRefusedToken
+            || caller is { Group: CallerPrivilegeLevel.Strangers, Client.Options.Token: not null }))
         {
-            // Some member has not accepted the page's token, so the result lacks its part. Only the page can log in again.
+            // Some member has not accepted the page's token, so the result lacks its part. The page logs in, and asks again.
             result["isTokenRefused"] = true;
         }
 

@@ -41,10 +41,22 @@ internal static class ImportRoute
         return new JsonObject
         {
             ["prefix"] = planner.Scope.ToBase64(),
+            ["revision"] = head,
+            ["missing"] = planner.DigestOfMissing,
             ["count"] = planner.Count,
             ["notes"] = HealthVerdictJson.Texts(file.Notes(showsValues: true)),
             ["obstacles"] = HealthVerdictJson.Texts(obstacles),
         };
+    }
+
+    /// <summary>Fails if the plan with the request's fields "revision" and "missing" no longer holds.</summary>
+    public static async Task<JsonObject> CheckAsync(ConsoleCall call)
+    {
+        using ImportFile file = ReadFile(call);
+        ImportPlanner planner = CreatePlanner(file, call);
+        await planner.CheckAsync(new LivePrefixClient(call.Client, planner.Scope), call.Revision(), call.Text("missing"),
+            call.Cancellation);
+        return [];
     }
 
     private static ImportFile ReadFile(ConsoleCall call)

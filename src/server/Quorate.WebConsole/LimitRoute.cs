@@ -28,7 +28,8 @@ internal static class LimitRoute
         return new JsonObject
         {
             ["limits"] = new JsonArray([.. limits]),
-            ["notes"] = HealthVerdictJson.Texts(CallReportText.NotesOnMissing(members)),
+            ["notes"] = HealthVerdictJson.Texts(members.Where(each => each.Response is null)
+                .Select(each => $"The use at {CallReportText.NameOf(each.Member)} is not known: {each.Error}.")),
         };
     }
 

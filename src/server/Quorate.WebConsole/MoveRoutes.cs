@@ -7,7 +7,7 @@ namespace Quorate.WebConsole;
 
 /// <summary>
 /// Gives the console's web pages what "etcdctl copy" and "etcdctl rename" do. Neither the page nor the host holds the plan: the
-/// page sends back its revision and its number of keys.
+/// page sends back its revision and its digest.
 /// </summary>
 internal static class MoveRoutes
 {
@@ -33,6 +33,7 @@ internal static class MoveRoutes
         return new JsonObject
         {
             ["revision"] = plan.Revision,
+            ["digest"] = plan.Digest,
             ["count"] = plan.Count,
             ["overwritten"] = plan.Overwritten,
             ["isAtOnce"] = plan.FitsTransaction,
@@ -49,17 +50,13 @@ internal static class MoveRoutes
     public static async Task<JsonObject> WriteAsync(ConsoleCall call)
     {
         KeyMove move = Read(call);
-        if (!long.TryParse(call.Text("revision"), out long revision) || !long.TryParse(call.Text("count"), out long count))
-        {
-            throw new ArgumentException("the request has no plan");
-        }
-
+        long revision = call.Revision();
         var mover = new KeyMover(call.Client, move);
         long copied = 0, deleted = 0;
         bool isWritten;
         try
         {
-            isWritten = await mover.WriteAsync(revision, count, call.Flag("isAtOnce"), Count, call.Cancellation);
+            isWritten = await mover.WriteAsync(revision, call.Text("digest"), call.Flag("isAtOnce"), Count, call.Cancellation);
         }
         finally
         {

@@ -44,14 +44,6 @@ internal static class UndoRoutes
         }
     }
 
-    /// <summary>Fails if the key of one of the request's steps has changed. An import asks that before its first write.</summary>
-    public static async Task<JsonObject> CheckAsync(ConsoleCall call)
-    {
-        var live = new LivePrefixClient(call.Client, ByteString.Empty);
-        await new UndoWriter(live, newLeaseTtl: null, _ => { }).CheckAsync(UndoJson.ReadSteps(call.Body), call.Cancellation);
-        return [];
-    }
-
     /// <summary>
     /// Writes the steps of an undo or an import that the request contains. Their outcomes are sent as progress, so that the page
     /// learns what was written even if an error follows.

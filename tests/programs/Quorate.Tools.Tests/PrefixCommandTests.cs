@@ -193,23 +193,29 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         Assert.DoesNotContain("Wrote", await RunAsync(import, file));
     }
 
-    [Fact]
-    public async Task An_import_writes_nothing_if_a_key_changes_before_the_confirmation()
+    /// <summary>The plan does not write /p/d, which is as in the file.</summary>
+    [Theory]
+    [InlineData("c", "c=theirs d=4")]
+    [InlineData("d", "d=theirs")]
+    public async Task An_import_writes_nothing_if_a_key_changes_before_the_confirmation(string key, string state)
     {
+        await PutAsync("/p/d=4");
         string path = Path.Combine(_folder, "f");
         await File.WriteAllTextAsync(path, FileOf("1", "2", "3", "4"));
-        using var keyboard = new Keyboard(() => PutAsync("/p/d=theirs"));
+        using var keyboard = new Keyboard(() => PutAsync($"/p/{key}=theirs"));
         var context = new PrefixCommandContext("etcdctl", ImportCommand.Flags(CtlFlags.Define()), [path],
             new CommandStreams(TextWriter.Null, TextWriter.Null, keyboard), () => Task.FromResult(Connect()));
         CommandException error = await Assert.ThrowsAsync<CommandException>(() => ImportCommand.RunAsync(context));
-        Assert.Equal("nothing was written: somebody has changed \"/p/d\" meanwhile", error.Message);
-        Assert.Equal("d=theirs", await StateAsync());
+        Assert.Equal($"nothing was written: somebody has changed \"/p/{key}\" meanwhile", error.Message);
+        Assert.Equal(state, await StateAsync());
     }
 
     [Theory]
     [InlineData("put /p/a theirs", "1 key changed after revision 4", "a=theirs b=0 c=3 x=9")]
     [InlineData("put /p/c theirs", "1 key changed after revision 4", "b=0 c=theirs x=9")]
     [InlineData("put /p/new theirs", "1 key changed after revision 4", "b=0 c=3 new=theirs x=9")]
+    [InlineData("put /p/b theirs --lease=7", "1 key changed after revision 4", "b=theirs@ c=3 x=9")]
+    [InlineData("put /p/lock theirs --lease=7", "Wrote 3 of 3", "a=1 b=2 c=3 lock=theirs@")]
     [InlineData("del /p/b", "a key of the file was deleted", "c=3 x=9")]
     [InlineData("del /p/c", "a key of the file was deleted", "b=0 x=9")]
     [InlineData("put /p/a 1", "Wrote 2 of 2", "a=1 b=2 c=3")]
@@ -219,6 +225,7 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         string state)
     {
         await PutAsync("/p/b=0", "/p/c=3", "/p/x=9");
+        await _client.GrantLeaseAsync(TimeSpan.FromHours(1), 7);
         string file = FileOf("1", "2", "3"), command = CommandsIn(await RunAsync("import - --delete --dry-run", file))[0];
         await RunAllAsync(change, "put /other 2", "compaction 6 --physical");
         Assert.Contains("file has changed", await RunAsync(command, FileOf("1"), code: 1));
@@ -284,6 +291,18 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         Assert.Equal("a=4 b=2 c=3", await StateAsync());
         await RunAsync("put /p/a theirs");
         Assert.Contains("nothing was written: somebody has changed", await RunAsync(CommandsIn(plan)[0], code: 1));
+    }
+
+    [Theory]
+    [InlineData("copy", "/p/b", "")]
+    [InlineData("rename", "/s/b", "b=2")]
+    public async Task A_reviewed_copy_or_rename_writes_nothing_after_a_deletion(string verb, string key, string state)
+    {
+        await PutAsync("/s/a=1", "/s/b=2", "/p/b=2");
+        string plan = await RunAsync($"{verb} /s/ /p/ --prefix --dry-run");
+        await RunAllAsync($"del {key}", "compaction 5");
+        Assert.Contains("nothing was written: somebody has changed", await RunAsync(CommandsIn(plan)[0], code: 1));
+        Assert.Equal(state, await StateAsync());
     }
 
     [Theory]

@@ -11,10 +11,17 @@ internal sealed class PlanApproval(PrefixCommandContext context, PlanOutput outp
         "Perform the planned writes without asking for confirmation; required if there is no terminal", 'y');
     public static readonly Flag<long?> PlanRevision = RevisionOrTime.RevisionFlag("plan-revision",
         "Revision at which an earlier plan was made. If one of its keys was changed after that, nothing is written");
+    public static readonly Flag<string> PlanDigest = Flag.Text("plan-digest", "",
+        "Digest of an earlier plan, which also reveals deleted keys, and works after a compaction. If it differs, nothing is "
+        + "written");
 
     /// <summary>Whether nobody reviews the plan before it is written.</summary>
     public bool IsUnattended { get; } = context.Flags.Get(Yes) && context.Flags.Get(DryRun)
         ? throw CommandException.BadArguments("give --yes or --dry-run, not both") : context.Flags.Get(Yes);
+
+    /// <summary>Returns the flags that identify a plan.</summary>
+    public static string[] Identify(long revision, string digest) =>
+        [$"--{PlanRevision.Name}={revision}", $"--{PlanDigest.Name}={digest}"];
 
     /// <summary>Returns true if the plan is to be written, and false after a dry run.</summary>
     /// <param name="repeat">The command line that writes the same plan later.</param>

@@ -94,6 +94,12 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
         }
     }
 
+    public void EndPlan(long revision, string digest) => EndPlan(json =>
+    {
+        json.WriteNumber("planRevision", revision);
+        json.WriteString("planDigest", digest);
+    });
+
     /// <param name="identify">Writes the JSON fields that identify the plan.</param>
     public void EndPlan(Action<Utf8JsonWriter> identify)
     {
@@ -178,7 +184,7 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
         }
 
         Say($"Wrote {Written} of {Keys(Writes)}.");
-        if (failure is not (null or PlanStoppedException))
+        if (failure is not (null or PlanStoppedException or EtcdException { IsTransient: false }))
         {
             Say("A transaction that got no response may have been written too. The first command above continues safely.");
         }

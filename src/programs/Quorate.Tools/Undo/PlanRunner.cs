@@ -52,8 +52,9 @@ internal sealed class PlanRunner : IDisposable
     /// <param name="repeat">
     /// The command line that writes the same steps, which is suggested after a dry run and for an interrupted run.
     /// </param>
+    /// <param name="check">Checks that the plan still holds after the user has answered, which may have taken any time.</param>
     /// <exception cref="CommandException">The plan does not fit, was not confirmed, or was written only in part.</exception>
-    public async Task ApplyAsync(LivePrefixClient live, string repeat, CancellationToken cancellation)
+    public async Task ApplyAsync(LivePrefixClient live, string repeat, Func<Task>? check, CancellationToken cancellation)
     {
         Output.ExplainLeases();
         if (_plan.Count == 0)
@@ -92,10 +93,9 @@ internal sealed class PlanRunner : IDisposable
 
         try
         {
-            if (_kind.IsStrict && !IsUnattended)
+            if (check is not null && !IsUnattended)
             {
-                // The user may have taken any time to answer.
-                await writer.CheckAsync(_plan.Read(), cancellation).ConfigureAwait(false);
+                await check().ConfigureAwait(false);
             }
 
             await WriteAsync(live, writer, repeat, cancellation).ConfigureAwait(false);

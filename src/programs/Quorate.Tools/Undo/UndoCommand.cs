@@ -48,7 +48,7 @@ internal sealed class UndoCommand(PrefixCommandContext context)
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         var live = new LivePrefixClient(client, _prefix);
         string repeat = await PlanAsync(live, runner, cancellation).ConfigureAwait(false);
-        await runner.ApplyAsync(live, repeat, cancellation).ConfigureAwait(false);
+        await runner.ApplyAsync(live, repeat, check: null, cancellation).ConfigureAwait(false);
         return ExitCodes.Success;
     }
 

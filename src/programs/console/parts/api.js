@@ -105,11 +105,9 @@ export const observer = {
   askForLogin: async () => false,
 };
 
-/** @type {(name: string, password: string) => Promise<void>} */
-export async function logIn(name, password) {
-  const { token } = await (await send('/v3/auth/authenticate', requestOf({ name, password }))).json();
-  Object.assign(session, { user: name, token, password });
-}
+/** @type {(name: string, password: string) => Promise<string>} */
+export const requestToken = async (name, password) =>
+  (await (await send('/v3/auth/authenticate', requestOf({ name, password }))).json()).token;
 
 /** @type {Promise<boolean> | null} All requests that are refused at the same time share one login. */
 let renewal = null;
@@ -126,10 +124,13 @@ function renewLogin() {
     Object.assign(session, { token: '', password: null });
     return false;
   };
+
+  // The user may have logged out meanwhile.
+  const keep = (/** @type {string} */ token) => session.password === password && Boolean((session.token = token));
   return (
     password !== null &&
-    (renewal ??= logIn(user, password)
-      .then(() => true, forget)
+    (renewal ??= requestToken(user, password)
+      .then(keep, forget)
       .finally(() => (renewal = null)))
   );
 }

@@ -69,7 +69,7 @@ export function drawEditor(place, key, current, signal) {
   const close = () => (drafts.delete(name), unfinished.delete(name), signal.aborted || reopen(key));
   const field = h('textarea', { rows: 16, spellcheck: false, dir: 'ltr', value: text, oninput: keep });
   const back = h('a', { href: link('key', { key: toParameter(key) }) }, 'Your edit is not saved yet. Return to it');
-  signal.addEventListener('abort', () => drafts.has(name) && notify(back));
+  signal.addEventListener('abort', () => drafts.has(name) && location.hash !== back.hash && notify(back));
   const fault = h('p', { class: 'fault', role: 'alert' });
   const save = async (/** @type {Event} */ event) => {
     event.preventDefault();

@@ -1,4 +1,4 @@
-import { logIn, observer, refreshSession, session } from './api.js';
+import { observer, refreshSession, requestToken, session } from './api.js';
 import { fill, h } from './dom.js';
 import { optional, outageView } from './fault.js';
 import { askForm } from './form.js';
@@ -44,7 +44,10 @@ async function askForLogin(hasPageFailed) {
   const hint =
     location.protocol === 'https:' && h('p', { class: 'about' }, 'To be the user of a certificate, run etcdctl console.');
   const fields = [outageView(), h('label', {}, 'User', name), h('label', {}, 'Password', password), hint];
-  const isDone = await askForm('Log in', fields, { action: 'Log in' }, () => logIn(name.value, password.value).then(() => true));
+  const isDone = await askForm('Log in', fields, { action: 'Log in' }, async () => {
+    const login = { user: name.value, password: password.value };
+    return Object.assign(session, login, { token: await requestToken(login.user, login.password) });
+  });
   drawAccount();
   if (!isDone) {
     return false;

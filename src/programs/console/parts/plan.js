@@ -24,7 +24,7 @@ import { link } from './route.js';
  * @property {string[]} notes They are shown above the plan.
  * @property {string} whenEmpty
  * @property {string} afterFailure
- * @property {boolean} [isStrict] Whether a key that has changed stops the plan, instead of being skipped.
+ * @property {() => Promise<unknown>} [check] Fails if a key has changed, which then stops the plan instead of being skipped.
  * @property {() => Promise<string>} [grantLease] Returns the ID that replaces NEW_LEASE.
  * @property {(isWriting: boolean) => void} [onWriting]
  */
@@ -51,7 +51,7 @@ export function planView({ steps, obstacles }, job, signal) {
   const leased = writes.filter((step) => leaseText(step)).length;
   const leases = leased > 0 && `Keys with a lease: ${leased}. They may be locks or registrations of running programs.`;
   const onclick = async () => {
-    const promise = job.isStrict
+    const promise = job.check
       ? 'If somebody has changed one of these keys since this plan, nothing is written.'
       : 'A key that somebody has changed since this plan is skipped.';
     if (await confirm(`${job.title}?`, job.action, ...[counts, leases, promise].map((text) => h('p', {}, text)))) {
@@ -83,7 +83,7 @@ export function planView({ steps, obstacles }, job, signal) {
  * @param {AbortSignal} left
  * @returns {Promise<Step[]>} The steps that were skipped.
  */
-async function write(writes, { title, action, prefix, afterFailure, isStrict, grantLease }, state, left) {
+async function write(writes, { title, action, prefix, afterFailure, check, grantLease }, state, left) {
   const progress = h('p', {}, 'Writing…');
   fill(state, progress);
   const detach = () => notify(h('div', {}, h('strong', {}, title), state), 'running');
@@ -91,18 +91,13 @@ async function write(writes, { title, action, prefix, afterFailure, isStrict, gr
   let [written, before] = [0, 0];
   /** @type {Step[]} */
   const skipped = [];
-  const batches = batchesOf(writes);
   try {
-    for (const batch of isStrict ? batches : []) {
-      await backend('undo/check', {
-        steps: batch.map((step) => ({ ...step, then: step.then && { ...step.then, value: '', lease: '0' } })),
-      });
-    }
+    await check?.();
 
     // The host cannot tell this revision, because the browser may send a request twice.
     before = (await range(prefix, { countOnly: true })).revision;
     let lease = '';
-    for (const batch of batches) {
+    for (const batch of batchesOf(writes)) {
       for (const { then } of batch) {
         if (then?.lease === NEW_LEASE && grantLease) {
           then.lease = lease ||= await grantLease();
@@ -119,7 +114,7 @@ async function write(writes, { title, action, prefix, afterFailure, isStrict, gr
           fill(progress, `Keys written: ${written} of ${writes.length}. `, h('a', { href }, `Undo this ${action.toLowerCase()}`));
         }
       };
-      await backend('undo/write', { prefix: toBase64(prefix), steps: batch, isStrict }, { onProgress });
+      await backend('undo/write', { prefix: toBase64(prefix), steps: batch, isStrict: Boolean(check) }, { onProgress });
     }
 
     const exceptions = left.aborted ? `${counted(skipped.length, 'key')} that had to be skipped.` : 'these keys:';

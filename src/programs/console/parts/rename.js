@@ -14,7 +14,7 @@ import { go, redraw } from './route.js';
  * @typedef {{ isFolder: boolean, separator: string, filter?: string }} Place The page that has the button.
  * @typedef {{ from: Uint8Array, to: Uint8Array, isFolder: boolean, isRename: boolean, separator: string }} Move
  * @typedef {{ action: string, source: string, key: string, preview: string | Node }} Step Its keys are base64.
- * @typedef {{ revision: number, count: number, overwritten: number, isAtOnce: boolean }} Totals
+ * @typedef {{ revision: number, digest: string, count: number, overwritten: number, isAtOnce: boolean }} Totals
  * @typedef {Move & Totals & { steps: Step[], notes: string[], transactions: string }} Plan With only its first steps.
  * @typedef {{ copied: number, deleted: number }} Progress
  */
@@ -133,7 +133,7 @@ async function carryOut(plan) {
   }
 
   const stop = new AbortController();
-  const request = { ...toRequest(plan), revision: plan.revision, count: plan.count, isAtOnce: plan.isAtOnce };
+  const request = { ...toRequest(plan), revision: plan.revision, digest: plan.digest, isAtOnce: plan.isAtOnce };
   let earlier = { copied: 0, deleted: 0 };
   let done = earlier;
   const counts = () => `Copied: ${counted(done.copied, 'key')}. Deleted: ${done.deleted.toLocaleString('en')}.`;
@@ -142,7 +142,7 @@ async function carryOut(plan) {
     done = { copied: earlier.copied + copied, deleted: earlier.deleted + deleted };
     fill(state, counts());
   };
-  const onRetry = () => ((earlier = done), (request.count = plan.count - done.deleted));
+  const onRetry = () => (earlier = done);
   const outcome = whileUnfinished(backend('move/write', request, { signal: stop.signal, onProgress, onRetry })).catch(
     (error) => ({
       error,

@@ -1,4 +1,4 @@
-import { call, session } from '../parts/api.js';
+import { backend, call, session } from '../parts/api.js';
 import { counted, fromBase64, fromParameter, show, size, toBase64, toBytes, toParameter } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
 import { choice, fill, h } from '../parts/dom.js';
@@ -119,7 +119,7 @@ async function plan(options, fields, signal) {
   const job = {
     title,
     action: 'Import',
-    isStrict: true,
+    check: () => backend('import/check', { ...request, revision: found.revision, missing: found.missing }),
     prefix: scope,
     notes: found.notes,
     whenEmpty: 'The cluster has all of this already.',

@@ -12,7 +12,7 @@ import { isReadOnly } from '../parts/mode.js';
 import { confirm, notify } from '../parts/notice.js';
 import { drawPast } from '../parts/past.js';
 import { moveButtons } from '../parts/rename.js';
-import { link } from '../parts/route.js';
+import { go, link } from '../parts/route.js';
 import { duration, marks, timeOf } from '../parts/times.js';
 import { trail } from '../parts/trail.js';
 import { treeView } from '../parts/tree.js';
@@ -99,14 +99,22 @@ export async function view(frame, parameters, signal) {
 function announceChanges(place, key, from, signal) {
   const fault = h('p', { class: 'fault', role: 'alert' });
   place.after(fault);
-  const announce = (/** @type {string} */ text) => fill(place, text, ' ', h('button', { onclick: () => reopen(key) }, 'Show it'));
+
+  // The page of the key itself would return to an unsaved edit.
+  const announce = (/** @type {string} */ text, /** @type {number} */ revision) => {
+    const onclick = () => (hasDraft(key) ? go('key', { key: toParameter(key), revision }) : reopen(key));
+    fill(place, text, ' ', h('button', { onclick }, 'Show it'));
+  };
   /** @type {Parameters<typeof follow>[2]} */
   const listeners = {
     onEvents: (events) => {
       const { type, kv } = events.at(-1);
-      announce(`Somebody ${type === 'DELETE' ? 'deleted' : 'wrote to'} this key at revision ${kv.mod_revision}.`);
+      announce(
+        `Somebody ${type === 'DELETE' ? 'deleted' : 'wrote to'} this key at revision ${kv.mod_revision}.`,
+        kv.mod_revision,
+      );
     },
-    onCompacted: () => announce('This key may have changed while the page had no connection.'),
+    onCompacted: (revision) => announce('This key may have changed while the page had no connection.', revision),
     onState: (state, refusal) => fill(fault, state && 'This page may be out of date. ', state, refusal && `: ${refusal.message}`),
   };
   void follow({ key }, from, listeners, signal);

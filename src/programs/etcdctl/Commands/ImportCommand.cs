@@ -27,14 +27,11 @@ internal static class ImportCommand
     private static readonly Flag<LeasePolicy> s_leasedKeys = LeasePolicy.Declare("leased-keys",
         "What to do with keys that have a lease in the file: skip, permanent (write them without a lease), or a TTL such as 10m "
         + "(write them with a new lease). With skip, keys that have a lease in the cluster are neither changed nor deleted");
-    private static readonly Flag<string> s_planDigest = Flag.Text("plan-digest", "",
-        "Digest of an earlier plan. If the file or the cluster is another one now, nothing is written. With it, --plan-revision "
-        + "may be compacted");
     private static readonly Flag<bool> s_exitCode = Flag.Boolean("exit-code",
         $"With --dry-run, exit with {ExitCodes.Differs} if the import would write anything, and with 0 if it would not");
 
     public static FlagSet Flags(FlagSet flags) => flags.Add(s_prefix, s_destPrefix, s_noDestPrefix, s_delete, s_allKeys,
-        s_leasedKeys, PlanApproval.PlanRevision, s_planDigest, PlanApproval.DryRun, s_exitCode, PlanApproval.Yes,
+        s_leasedKeys, PlanApproval.PlanRevision, PlanApproval.PlanDigest, PlanApproval.DryRun, s_exitCode, PlanApproval.Yes,
         CommonFlags.SimpleOrJson);
 
     public static async Task<int> RunAsync(PrefixCommandContext context)
@@ -57,9 +54,11 @@ internal static class ImportCommand
 
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         var live = new LivePrefixClient(client, planner.Scope);
-        string[] identity = await PlanAsync(live, planner, runner, flags).ConfigureAwait(false);
-        await runner.ApplyAsync(live, new SuggestedCommands(context).Repeat("import",
-            [PlanApproval.PlanRevision, s_planDigest, s_exitCode], identity), default).ConfigureAwait(false);
+        (long revision, string digest) = await PlanAsync(live, planner, runner, flags).ConfigureAwait(false);
+        string repeat = new SuggestedCommands(context).Repeat("import",
+            [PlanApproval.PlanRevision, PlanApproval.PlanDigest, s_exitCode], PlanApproval.Identify(revision, digest));
+        await runner.ApplyAsync(live, repeat, () => planner.CheckAsync(live, revision, planner.DigestOfMissing, default), default)
+            .ConfigureAwait(false);
         return flags.Get(s_exitCode) && runner.Output.Writes > 0 ? ExitCodes.Differs : ExitCodes.Success;
     }
 
@@ -96,10 +95,11 @@ internal static class ImportCommand
 
     /// <summary>
     /// Compares the file with the cluster, prints the resulting plan, and leaves its steps in the runner without writing them.
-    /// Returns the flags with which the same plan can be applied later.
+    /// Returns the revision and the digest with which the same plan can be applied later.
     /// </summary>
     /// <exception cref="CommandException">The flags name an earlier plan, which no longer holds.</exception>
-    private static async Task<string[]> PlanAsync(LivePrefixClient live, ImportPlanner planner, PlanRunner runner, FlagSet flags)
+    private static async Task<(long, string)> PlanAsync(LivePrefixClient live, ImportPlanner planner, PlanRunner runner,
+        FlagSet flags)
     {
         ResponseHeader head = await live.ReadHeadAsync(default).ConfigureAwait(false);
         long? earlier = flags.Get(PlanApproval.PlanRevision);
@@ -107,7 +107,7 @@ internal static class ImportCommand
 
         // A digest has a part for the file and the cluster, and one for the keys that were missing.
         string ofFile = $"{planner.Digest ^ head.ClusterId:x16}";
-        string[] given = flags.Get(s_planDigest).Split('-', StringSplitOptions.RemoveEmptyEntries);
+        string[] given = flags.Get(PlanApproval.PlanDigest).Split('-', StringSplitOptions.RemoveEmptyEntries);
         if (given.Length > 0 && given[0] != ofFile)
         {
             throw Outdated("the plan was made for another cluster, or the file has changed since");
@@ -123,18 +123,14 @@ internal static class ImportCommand
         runner.Output.Say($"Plan to import {PlanOutput.Keys(planner.Count)}"
             + $"{(live.Prefix.IsEmpty ? "" : $" under {GoText.Quote(live.Prefix.Span)}")}, at revision {revision}:");
         await runner.PlanAsync(planner.PlanAsync(live, head.Revision, earlier, default)).ConfigureAwait(false);
-        string missing = $"{planner.DigestOfMissing:x16}";
-        runner.Output.EndPlan(json =>
-        {
-            json.WriteNumber("planRevision", revision);
-            json.WriteString("planDigest", $"{ofFile}-{missing}");
-        });
+        string missing = planner.DigestOfMissing, digest = $"{ofFile}-{missing}";
+        runner.Output.EndPlan(revision, digest);
         return runner.Output.Planned(UndoAction.SkipChanged) switch
         {
             > 0 and var changed => throw Outdated($"{PlanOutput.Keys(changed)} changed after revision {revision}"),
             _ when (missingThen ?? missing) != missing =>
                 throw Outdated($"a key of the file was deleted after revision {revision}"),
-            _ => [$"--{PlanApproval.PlanRevision.Name}={revision}", $"--{s_planDigest.Name}={ofFile}-{missing}"],
+            _ => (revision, digest),
         };
     }
 
@@ -142,7 +138,7 @@ internal static class ImportCommand
     private static async Task<string> FindMissingAsync(LivePrefixClient live, ImportPlanner planner, long revision)
     {
         await planner.PlanAsync(live, revision, revision, default).LongCountAsync().ConfigureAwait(false);
-        return await live.HasAsync(revision, default).ConfigureAwait(false) ? $"{planner.DigestOfMissing:x16}"
+        return await live.HasAsync(revision, default).ConfigureAwait(false) ? planner.DigestOfMissing
             : throw Outdated($"revision {revision} is compacted, and no --plan-digest tells which keys it had");
     }
 

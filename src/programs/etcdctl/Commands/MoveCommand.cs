@@ -17,8 +17,8 @@ internal sealed class MoveCommand(PrefixCommandContext context, bool isRename)
 
     private readonly PlanKind _kind = isRename ? PlanKind.Rename : PlanKind.Copy;
 
-    public static FlagSet Flags(FlagSet flags) => flags.Add(s_prefix, s_separator, PlanApproval.PlanRevision, PlanApproval.DryRun,
-        PlanApproval.Yes, CommonFlags.SimpleOrJson);
+    public static FlagSet Flags(FlagSet flags) => flags.Add(s_prefix, s_separator, PlanApproval.PlanRevision,
+        PlanApproval.PlanDigest, PlanApproval.DryRun, PlanApproval.Yes, CommonFlags.SimpleOrJson);
 
     public async Task<int> RunAsync()
     {
@@ -30,8 +30,8 @@ internal sealed class MoveCommand(PrefixCommandContext context, bool isRename)
         try
         {
             MovePlan plan = await PlanAsync(mover, move, output).ConfigureAwait(false);
-            string repeat = new SuggestedCommands(context).Repeat(_kind.Command, [PlanApproval.PlanRevision],
-                [$"--{PlanApproval.PlanRevision.Name}={plan.Revision}"]);
+            string repeat = new SuggestedCommands(context).Repeat(_kind.Command,
+                [PlanApproval.PlanRevision, PlanApproval.PlanDigest], PlanApproval.Identify(plan.Revision, plan.Digest));
             if (output.Writes > 0)
             {
                 await WriteAsync(mover, plan, output, () => approval.IsGiven(repeat), repeat).ConfigureAwait(false);
@@ -73,7 +73,12 @@ internal sealed class MoveCommand(PrefixCommandContext context, bool isRename)
 
             return Task.CompletedTask;
         }, default).ConfigureAwait(false);
-        output.EndPlan(json => json.WriteNumber("planRevision", plan.Revision));
+        output.EndPlan(plan.Revision, plan.Digest);
+        if (context.Flags.Get(PlanApproval.PlanDigest) is { Length: > 0 } digest && !plan.Continues(digest))
+        {
+            throw PlanStoppedException.Changed();
+        }
+
         foreach (string note in plan.Notes())
         {
             output.Say(note);
@@ -93,14 +98,10 @@ internal sealed class MoveCommand(PrefixCommandContext context, bool isRename)
                 return;
             }
 
-            if (!isAtOnce)
-            {
-                output.Say($"Writing. If this is interrupted, no key is lost, and this command continues:\n{repeat}");
-            }
-
+            output.Say($"Writing. If this is interrupted, no key is lost, and this command continues:\n{repeat}");
             try
             {
-                if (await mover.WriteAsync(plan.Revision, plan.Count, isAtOnce, output.ShowDone, default).ConfigureAwait(false))
+                if (await mover.WriteAsync(plan.Revision, plan.Digest, isAtOnce, output.ShowDone, default).ConfigureAwait(false))
                 {
                     break;
                 }

@@ -72,7 +72,7 @@ internal sealed class ImportPlanner
     /// plan, wholly or in part, leaves that set as it is. It grows only if somebody deletes a key, which after a compaction
     /// leaves no other trace.
     /// </summary>
-    public ulong DigestOfMissing { get; private set; }
+    public string DigestOfMissing { get; private set; } = "";
 
     /// <summary>
     /// The prefix of the cluster's keys that are compared with the file. It is the destination prefix, unless that is empty and
@@ -102,25 +102,46 @@ internal sealed class ImportPlanner
         {
             yield return step switch
             {
-                { HasLeaseEnded: true } or { Now.Lease: not 0 } when !_options.WritesLeasedKeys =>
-                    step with { Action = UndoAction.SkipLeased },
-                _ when step.Now?.ModRevision > earlier => step with { Action = UndoAction.SkipChanged },
+                _ when step.Now?.ModRevision > earlier && !IsLeftToItsOwner(step.Then ?? step.Now) =>
+                    step with { Action = UndoAction.SkipChanged },
+                _ when IsLeftToItsOwner(step.Then) || IsLeftToItsOwner(step.Now) => step with { Action = UndoAction.SkipLeased },
                 _ => step,
             };
         }
 
-        DigestOfMissing = BinaryPrimitives.ReadUInt64BigEndian(missing.GetHashAndReset());
+        DigestOfMissing = Convert.ToHexStringLower(missing.GetHashAndReset(), 0, sizeof(ulong));
 
         void NoteIfMissing(KeyValue? now, KeyValue? then)
         {
-            if (then is not null && (then.Lease == 0 || _options.WritesLeasedKeys)
-                && (now is null || now.CreateRevision > (earlier ?? head)))
+            if (then is not null && !IsLeftToItsOwner(then) && (now is null || now.CreateRevision > (earlier ?? head)))
             {
                 missing.AppendData(then.Key.Span);
                 missing.AppendData([0]);
             }
         }
     }
+
+    /// <summary>Checks that a plan still holds, by making it again. That also covers the keys that it does not write.</summary>
+    /// <param name="missing">The <see cref="DigestOfMissing"/> of the plan.</param>
+    /// <exception cref="PlanStoppedException">It does not hold.</exception>
+    public async Task CheckAsync(LivePrefixClient live, long revision, string missing, CancellationToken cancellation)
+    {
+        long head = (await live.ReadHeadAsync(cancellation).ConfigureAwait(false)).Revision;
+        UndoStep? changed = await PlanAsync(live, head, revision, cancellation)
+            .FirstOrDefaultAsync(step => step.Action == UndoAction.SkipChanged, cancellation).ConfigureAwait(false);
+        if (changed is not null)
+        {
+            throw PlanStoppedException.At(changed);
+        }
+
+        if (DigestOfMissing != missing)
+        {
+            throw new PlanStoppedException("somebody has deleted a key of the file meanwhile");
+        }
+    }
+
+    /// <summary>A key with a lease may be the lock or the registration of a running program.</summary>
+    private bool IsLeftToItsOwner(KeyValue? pair) => !_options.WritesLeasedKeys && pair is { Lease: not 0 };
 
     /// <summary>
     /// Whether a prefix ends with a letter or a digit while the other one ends with a slash. That is usually a mistake: replacing

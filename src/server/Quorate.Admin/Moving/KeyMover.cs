@@ -10,7 +10,7 @@ namespace Quorate.Admin.Moving;
 
 /// <summary>
 /// Plans and carries out a copy or a rename. Each phase reads the keys anew, a page at a time, so nothing has to hold a whole
-/// plan: its revision and its number of keys prove that they are still the keys that the user has seen.
+/// plan: its revision and its digest prove that they are still the keys that the user has seen.
 /// </summary>
 /// <remarks>
 /// No key is lost. A source is deleted only in the transaction that writes its copy, or in one whose condition proves that the
@@ -58,10 +58,10 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
 
     /// <summary>Writes a plan. Returns false, without a write, if it does not fit into the one transaction asked for.</summary>
     /// <param name="revision">The revision of the plan.</param>
-    /// <param name="count">Its number of keys.</param>
+    /// <param name="digest">Its <see cref="MovePlan.Digest"/>.</param>
     /// <param name="report">Gets each step when it is written.</param>
     /// <exception cref="PlanStoppedException">A key is no longer as the plan showed it.</exception>
-    public async Task<bool> WriteAsync(long revision, long count, bool isAtOnce, Action<UndoStep> report,
+    public async Task<bool> WriteAsync(long revision, string digest, bool isAtOnce, Action<UndoStep> report,
         CancellationToken cancellation)
     {
         List<UndoStep> steps = [];
@@ -78,7 +78,7 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
             return true;
         }
 
-        RequireCount(found.Count, count);
+        Require(found.Continues(digest));
         var writer = new UndoWriter(_live, newLeaseTtl: null, report) { IsStrict = true };
         if (isAtOnce)
         {
@@ -103,7 +103,7 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
                 .Select(key => Unchanged(key, revision).IsCopied ? key.Deletion : throw PlanStoppedException.At(key.Copy));
 
             // The first enumeration verifies all copies, and the second one deletes their sources.
-            RequireCount(await deletions.LongCountAsync(cancellation).ConfigureAwait(false), count);
+            Require(await deletions.LongCountAsync(cancellation).ConfigureAwait(false) == found.Count);
             await writer.WriteAsync(deletions, cancellation).ConfigureAwait(false);
         }
 
@@ -122,10 +122,9 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
     private static MovedKey Unchanged(MovedKey key, long revision) =>
         key.HasChangedAfter(revision) ? throw PlanStoppedException.At(key.Copy) : key;
 
-    /// <summary>An added key has a later revision than the plan, but a deleted one only lowers the number.</summary>
-    private static void RequireCount(long found, long planned)
+    private static void Require(bool isUnchanged)
     {
-        if (found != planned)
+        if (!isUnchanged)
         {
             throw PlanStoppedException.Changed();
         }
@@ -147,7 +146,7 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
     {
         IAsyncEnumerable<KeyValue> sources = _live.ReadAsync(revision, mayAdvance: true, cancellation, isExact: !move.IsPrefix);
         return _live.LookUpAsync(sources.Select(source => (Source: source, Then: DestinationOf(source))), each => each.Then.Key,
-            each => each.Then.CalculateSize(), isKeysOnly: false, cancellation)
+            each => each.Then.CalculateSize(), cancellation)
             .Select(each => new MovedKey(each.Item.Source, each.Now, each.Item.Then));
     }
 

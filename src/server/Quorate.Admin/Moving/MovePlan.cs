@@ -1,3 +1,5 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
 using System.Text;
 using Quorate.Admin.Undo;
 
@@ -11,12 +13,19 @@ internal sealed class MovePlan(KeyMove move, long revision)
     private const int MaxKeysAtOnce = 63;
     private const int MaxBytesAtOnce = 1_000_000;
 
+    private ulong _digest;
     private long _bytes;
     private long _leased;
     private long _lostLeases;
     private bool _hasKubernetesObjects;
 
     public long Revision => revision;
+
+    /// <summary>
+    /// A hash of the sources' names, and of which destinations were missing at the revision. Copying leaves it as it is, and the
+    /// deletion of a source or a destination changes it. That leaves no other trace after a compaction.
+    /// </summary>
+    public string Digest => $"{_digest:x16}";
 
     public long Count { get; private set; }
 
@@ -32,8 +41,16 @@ internal sealed class MovePlan(KeyMove move, long revision)
     /// <summary>The reasons, if any, for which the writes would stop halfway.</summary>
     public IReadOnlyList<string> Obstacles { get; set; } = [];
 
+    /// <summary>
+    /// Whether these keys are those of an earlier plan. If a rename finds all of them copied, only verified deletions are left,
+    /// and it may itself have deleted the others.
+    /// </summary>
+    public bool Continues(string digest) => digest == Digest || (move.IsRename && Count > 0 && Copied == Count);
+
     public void Add(MovedKey key)
     {
+        byte wasMissing = key.Now is null || key.Now.CreateRevision > revision ? (byte)1 : (byte)0;
+        _digest ^= BinaryPrimitives.ReadUInt64BigEndian(SHA256.HashData([.. key.Source.Key.Span, wasMissing]));
         Count++;
         Copied += key.IsCopied ? 1 : 0;
         Overwritten += key is { IsCopied: false, Now: not null } ? 1 : 0;

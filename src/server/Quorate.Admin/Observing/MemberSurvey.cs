@@ -47,7 +47,8 @@ internal static class MemberSurvey
                 && list.Members.Count(each => Has(each, url)) != 1)];
         }
 
-        return responses.Count == 0 && errors.Values.OrderBy(error => error.IsTransient).FirstOrDefault() is { } refusal
+        return responses.Count == 0 && errors.OrderBy(each => each.Value.IsTransient)
+            .ThenBy(each => !client.Options.Endpoints.Contains(each.Key)).FirstOrDefault().Value is { } refusal
             ? throw new EtcdException(refusal.Code, TextOf(refusal), refusal)
             : [.. list.Members.Select(member => (member, responses.GetValueOrDefault(member.ID), ErrorOf(member)))];
 

@@ -114,16 +114,19 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
         (await RangeAsync(new RangeRequest { Key = key, Revision = revision }, cancellation).ConfigureAwait(false))
             .Kvs.FirstOrDefault();
 
-    /// <summary>Returns each item with the current state of its key, which is null if the key does not exist.</summary>
+    /// <summary>
+    /// Returns each item with the current state of its key, which is null if the key does not exist. As for pages, the number of
+    /// keys that are read at once adapts to their size.
+    /// </summary>
     public async IAsyncEnumerable<(T Item, KeyValue? Now)> LookUpAsync<T>(IAsyncEnumerable<T> items, Func<T, ByteString> keyOf,
-        Func<T, long> sizeOf, bool isKeysOnly, [EnumeratorCancellation] CancellationToken cancellation)
+        Func<T, long> sizeOf, [EnumeratorCancellation] CancellationToken cancellation)
     {
         await using IAsyncEnumerator<T> source = items.GetAsyncEnumerator(cancellation);
         List<T> waiting = [];
-        while (true)
+        for (int count = 1; ;)
         {
             for (long bytes = waiting.Sum(sizeOf);
-                waiting.Count < _maxReads && bytes < PageBytes / 2 && await source.MoveNextAsync().ConfigureAwait(false);
+                waiting.Count < count && bytes < PageBytes / 2 && await source.MoveNextAsync().ConfigureAwait(false);
                 bytes += sizeOf(source.Current))
             {
                 waiting.Add(source.Current);
@@ -134,7 +137,8 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
                 yield break;
             }
 
-            TxnResponse found = await ReadFirstAsync(waiting.Select(keyOf), isKeysOnly, cancellation).ConfigureAwait(false);
+            TxnResponse found = await ReadFirstAsync(waiting.Take(count).Select(keyOf), cancellation).ConfigureAwait(false);
+            count = Math.Clamp(found.Responses.Count * PageBytes / found.CalculateSize(), 1, Math.Min(2 * count, _maxReads));
             foreach ((T item, ResponseOp response) in waiting.Zip(found.Responses))
             {
                 yield return (item, response.ResponseRange.Kvs.FirstOrDefault());
@@ -187,13 +191,12 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     }
 
     /// <summary>Reads as many of the first keys as fit into one transaction and its response.</summary>
-    private async Task<TxnResponse> ReadFirstAsync(IEnumerable<ByteString> keys, bool isKeysOnly, CancellationToken cancellation)
+    private async Task<TxnResponse> ReadFirstAsync(IEnumerable<ByteString> keys, CancellationToken cancellation)
     {
         while (true)
         {
             var read = new TxnRequest();
-            read.Success.AddRange(
-                keys.Take(_maxReads).Select(key => new RequestOp { RequestRange = new() { Key = key, KeysOnly = isKeysOnly } }));
+            read.Success.AddRange(keys.Take(_maxReads).Select(key => new RequestOp { RequestRange = new() { Key = key } }));
             try
             {
                 return await CommitAsync(read, cancellation).ConfigureAwait(false);

@@ -35,20 +35,6 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     public static long SizeOf(UndoStep step) =>
         (2L * step.Key.Length) + (step.Then?.Value.Length ?? 0) + (step.Guard?.Key.Length ?? 0);
 
-    /// <summary>Checks that the keys of the steps are still as the plan showed them. It writes nothing.</summary>
-    /// <exception cref="PlanStoppedException">One has changed.</exception>
-    public async Task CheckAsync(IEnumerable<UndoStep> steps, CancellationToken cancellation)
-    {
-        await foreach ((UndoStep step, KeyValue? now) in live.LookUpAsync(steps.ToAsyncEnumerable(), step => step.Key, SizeOf,
-            isKeysOnly: true, cancellation).ConfigureAwait(false))
-        {
-            if (now?.ModRevision != step.Now?.ModRevision)
-            {
-                throw PlanStoppedException.At(step);
-            }
-        }
-    }
-
     /// <summary>Writes all steps in one transaction. Returns false, without a write, if it is too large.</summary>
     /// <param name="condition">A further condition of the transaction; null for none.</param>
     /// <exception cref="PlanStoppedException">A condition has failed, and nothing was written.</exception>
@@ -66,7 +52,7 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
             return false;
         }
 
-        if (!response.Succeeded && !await live.LookUpAsync(steps.ToAsyncEnumerable(), step => step.Key, SizeOf, isKeysOnly: false,
+        if (!response.Succeeded && !await live.LookUpAsync(steps.ToAsyncEnumerable(), step => step.Key, SizeOf,
             cancellation).AllAsync(each => IsDone(each.Item, each.Now), cancellation).ConfigureAwait(false))
         {
             throw PlanStoppedException.Changed();
@@ -265,7 +251,7 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     {
         List<UndoStep> rest = [], done = [], changed = [];
         await foreach ((UndoStep step, KeyValue? now) in live.LookUpAsync(batch.ToAsyncEnumerable(), step => step.Key, SizeOf,
-            isKeysOnly: false, cancellation).ConfigureAwait(false))
+            cancellation).ConfigureAwait(false))
         {
             List<UndoStep> ifChanged = IsDone(step, now) ? done : changed;
             (now?.ModRevision == step.Now?.ModRevision ? rest : ifChanged).Add(step);

@@ -123,8 +123,9 @@ export async function endedLogin() {
     await watch.locator('.events li', { hasText: 'theirs' }).waitFor();
     await key.getByText('Somebody wrote to this key').waitFor();
 
-    // The edit also outlasts a visit to another key. Escape does not agree to overwrite anything.
-    await visit(key, 'key?key=/w/login/other');
+    // The edit also outlasts a visit to another page. Escape does not agree to overwrite anything.
+    await button(key, 'Show it').click();
+  await key.locator('.value', { hasText: 'theirs' }).waitFor();
     await key.getByRole('link', { name: 'Your edit is not saved yet' }).click();
     await endLogins('ann');
     await button(key, 'Save').click();
@@ -147,6 +148,17 @@ export async function askedLogin() {
     await button(page, 'Add').click();
     await logIn(page, 'chief', 'other');
     await page.getByRole('table', { name: 'Roles', exact: true }).getByText('late').waitFor();
+
+  // An automatic login that is still under way does not undo "Log out".
+  const held = new Promise((resolve) => page.route('**/v3/auth/authenticate', resolve, { times: 1 }));
+  await endLogins('chief', 'other');
+  await page.getByRole('link', { name: 'Limits' }).click();
+  const route = await held;
+  await button(page, 'Log out').click();
+  await route.continue();
+  await page.getByRole('dialog', { name: 'Log in' }).waitFor();
+  await page.keyboard.press('Escape');
+  await button(page.locator('header'), 'Log in').waitFor();
 }
 
 /** A page reads again when asked to, says what it cannot know, and reports no change that the cluster has not made. */

@@ -33,7 +33,7 @@ public sealed class KeyMoverTests
         MovePlan plan = await PlanAsync(mover);
         int done = 0;
         Interfere();
-        await Assert.ThrowsAsync<PlanStoppedException>(() => mover.WriteAsync(plan.Revision, plan.Count, isAtOnce: false, _ =>
+        await Assert.ThrowsAsync<PlanStoppedException>(() => mover.WriteAsync(plan.Revision, plan.Digest, isAtOnce: false, _ =>
         {
             done++;
             Interfere();
@@ -42,7 +42,7 @@ public sealed class KeyMoverTests
         Assert.Equal((copies, sources), ((await etcd.Client.GetPrefixAsync("/q/")).Count, left.Count));
 
         plan = await PlanAsync(mover);
-        Assert.True(await mover.WriteAsync(plan.Revision, plan.Count, isAtOnce: false, _ => { }, default));
+        Assert.True(await mover.WriteAsync(plan.Revision, plan.Digest, isAtOnce: false, _ => { }, default));
         string state = await etcd.StateAsync();
         Assert.DoesNotContain("/p/", state);
         Assert.All(left, pair => Assert.Contains($"/q/{pair.KeyText[3..]}={pair.ValueText}", state));
@@ -68,8 +68,25 @@ public sealed class KeyMoverTests
         MovePlan plan = await PlanAsync(mover);
         long before = await etcd.PutAsync("/z=1", "/z=1");
         await etcd.Client.CompactAsync(before);
-        Assert.True(await mover.WriteAsync(plan.Revision, plan.Count, plan.FitsTransaction, _ => { }, default));
+        Assert.True(await mover.WriteAsync(plan.Revision, plan.Digest, plan.FitsTransaction, _ => { }, default));
         Assert.Equal(($"{expected} /z=1", before + revisions + 1), (await etcd.StateAsync(), await etcd.PutAsync("/z=1")));
+    }
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(101)]
+    [InlineData(200)]
+    public async Task A_request_that_is_sent_again_finishes_a_rename_wherever_the_first_one_ended(int steps)
+    {
+        await using UndoCluster etcd = await UndoCluster.StartAsync();
+        await etcd.PutManyAsync(100);
+        string expected = (await etcd.StateAsync()).Replace("/p/", "/q/", StringComparison.Ordinal);
+        var mover = new KeyMover(etcd.Client, s_rename);
+        MovePlan plan = await PlanAsync(mover);
+        await Assert.ThrowsAsync<IOException>(() => mover.WriteAsync(plan.Revision, plan.Digest, isAtOnce: false,
+            _ => steps = steps > 1 ? steps - 1 : throw new IOException("the connection has ended"), default));
+        Assert.True(await mover.WriteAsync(plan.Revision, plan.Digest, isAtOnce: false, _ => { }, default));
+        Assert.Equal(expected, await etcd.StateAsync());
     }
 
     [Fact]
