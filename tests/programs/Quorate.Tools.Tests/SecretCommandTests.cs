@@ -101,7 +101,7 @@ public sealed class SecretCommandTests : IDisposable
         await SucceedsAsync($"--cluster-secret=~/s --endpoints={live} cluster issue root --out=~/current");
         await SucceedsAsync($"--cluster-secret=~/s --endpoints={live},{dead} cluster issue root --out=~/old");
 
-        await SucceedsAsync($"--cluster-secret=~/s --profile=~/current {Patient} cluster issue a --out=~/a");
+        await SucceedsAsync($"--cluster-secret=~/s --profile=~/current {Patient} --user=unasked cluster issue a --out=~/a");
         (int code, _, string error) = await RunAsync($"--cluster-secret=~/s --profile=~/old {Patient} cluster issue b --out=~/b");
 
         Assert.Equal(0, code);

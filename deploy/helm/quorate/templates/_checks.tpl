@@ -11,7 +11,15 @@ Refuses an upgrade that would interrupt the running cluster. "helm template" and
 data must never depend on it.
 */}}
 {{- define "quorate.checkUpgrade" -}}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (include "quorate.name" .) }}
+{{- $cluster := include "quorate.name" . }}
+{{- with ne $cluster .Release.Name | ternary (lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name) dict }}
+  {{- /* It is the parent chart's unless it runs this chart's members. */}}
+  {{- if contains "--join=" (join " " (first .spec.template.spec.containers).command) }}
+    {{- cat "the cluster is named" (print (quote $.Release.Name) ",") "and another name would replace its members by empty ones."
+      "Remove fullnameOverride" | fail }}
+  {{- end }}
+{{- end }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $cluster }}
   {{- $members := min .spec.replicas $.Values.replicas }}
   {{- $ready := int64 .status.readyReplicas }}
 

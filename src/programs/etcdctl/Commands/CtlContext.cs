@@ -147,11 +147,12 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         return new EtcdClient(adjust?.Invoke(options) ?? options);
     }
 
-    /// <summary>Whether a member answers at an endpoint within --command-timeout. A refusal counts as an answer.</summary>
-    public async Task<bool> AnswersAsync(string endpoint)
+    /// <summary>Whether a member answers at an endpoint in time. A refusal counts as an answer, so no password is needed.</summary>
+    public async Task<bool> AnswersAsync(string endpoint, TimeSpan limit)
     {
-        await using EtcdClient client =
-            CreateClient(Connection, [endpoint], waits: false, adjust: options => options with { CallTimeout = CommandTimeout });
+        var anonymous = new ConnectionFlags(flags, Proxies, askPassword: () => "", ConnectionFlags.Own);
+        await using EtcdClient client = CreateClient(anonymous, [endpoint], waits: false,
+            adjust: options => options with { CallTimeout = limit, User = null, Password = null });
         try
         {
             await WaitForMemberAsync(client, CancellationToken.None).ConfigureAwait(false);

@@ -114,12 +114,13 @@ internal sealed class IssueCredentialsCommand(CtlContext context, ClusterSecret 
     /// </summary>
     private async Task WarnOfSilentAsync(IReadOnlyList<string> endpoints)
     {
-        bool[] answers = await Task.WhenAll(endpoints.Select(context.AnswersAsync)).ConfigureAwait(false);
+        TimeSpan limit = _flags.IsSet(ConnectionFlags.CommandTimeout) ? context.CommandTimeout : TimeSpan.FromSeconds(1);
+        bool[] answers = await Task.WhenAll(endpoints.Select(each => context.AnswersAsync(each, limit))).ConfigureAwait(false);
         if (endpoints.Where((_, index) => !answers[index]).ToArray() is [_, ..] silent)
         {
             await Console.Error.WriteLineAsync($"Warning: no member answers at {string.Join(", ", silent)}, which the new "
                 + $"profile has from {_flags.Get(ConnectionFlags.ProfileFile)}. If members were replaced, correct the endpoints "
-                + "in both files.").ConfigureAwait(false);
+                + "in both files. With --endpoints, no member is asked.").ConfigureAwait(false);
         }
     }
 

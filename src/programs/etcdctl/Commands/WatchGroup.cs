@@ -78,6 +78,8 @@ internal sealed class WatchGroup(EtcdClient client) : IAsyncDisposable
                     return;
                 }
 
+                // The response stays reachable until the next one has arrived, which may need its memory.
+                response.Events.Clear();
                 _handling.Release();
             }
             while (!response.Canceled);

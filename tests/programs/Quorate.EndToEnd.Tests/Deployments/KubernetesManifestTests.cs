@@ -62,6 +62,7 @@ public sealed class KubernetesManifestTests : IDisposable
             "--output=jsonpath={.items[0].spec.type} {.items[0].metadata.annotations.a} "
             + "{.items[1].spec.template.spec.topologySpreadConstraints[-1:].topologyKey}"));
         Assert.Contains("podLabels cannot change", await HelmErrorAsync(@"--set=podLabels.app\.kubernetes\.io/name=other"));
+        Assert.Contains("Remove fullnameOverride", await HelmErrorAsync("--set=fullnameOverride=other"));
         Assert.Contains("the members use the dataFolder \"data\"", await HelmErrorAsync("--set=dataFolder=restored"));
         await KubectlAsync("patch", "statefulset/etcd", "--subresource=status",
             """--patch={"status":{"replicas":3,"readyReplicas":2}}""");
