@@ -18,7 +18,8 @@ internal static class MoveRoutes
     public static async Task<JsonObject> PlanAsync(ConsoleCall call)
     {
         Dictionary<string, int> sent = [];
-        MovePlan plan = await new KeyMover(call.Client, Read(call)).PlanAsync(earlier: null, key =>
+        KeyMove move = Read(call);
+        MovePlan plan = await new KeyMover(call.Client, move).PlanAsync(earlier: null, key =>
         {
             string action = key switch { { IsCopied: true } => "keep", { Now: null } => "create", _ => "overwrite" };
             return (sent[action] = sent.GetValueOrDefault(action) + 1) > ShownKeys ? Task.CompletedTask
@@ -38,7 +39,7 @@ internal static class MoveRoutes
             ["overwritten"] = plan.Overwritten,
             ["isAtOnce"] = plan.FitsTransaction,
             ["notes"] = HealthVerdictJson.Texts(plan.Notes()),
-            ["transactions"] = plan.DescribeTransactions(plan.FitsTransaction),
+            ["transactions"] = move.DescribeTransactions(plan.FitsTransaction),
             ["obstacles"] = HealthVerdictJson.Texts(plan.Obstacles),
         };
     }
@@ -64,7 +65,7 @@ internal static class MoveRoutes
         }
 
         return isWritten ? new JsonObject { ["warning"] = await mover.FindLeftoversAsync(call.Cancellation) }
-            : new JsonObject { ["transactions"] = new MovePlan(move, revision).DescribeTransactions(isAtOnce: false) };
+            : new JsonObject { ["transactions"] = move.DescribeTransactions(isAtOnce: false) };
 
         void Count(UndoStep step)
         {

@@ -214,7 +214,8 @@ public sealed class PrefixCommandTests : IAsyncLifetime
     [InlineData("put /p/a theirs", "1 key changed after revision 4", "a=theirs b=0 c=3 x=9")]
     [InlineData("put /p/c theirs", "1 key changed after revision 4", "b=0 c=theirs x=9")]
     [InlineData("put /p/new theirs", "1 key changed after revision 4", "b=0 c=3 new=theirs x=9")]
-    [InlineData("put /p/b theirs --lease=7", "1 key changed after revision 4", "b=theirs@ c=3 x=9")]
+    [InlineData("put /p/b theirs --lease=7", "has got or lost a lease", "b=theirs@ c=3 x=9")]
+    [InlineData("put /p/a theirs --lease=7", "has got or lost a lease", "a=theirs@ b=0 c=3 x=9")]
     [InlineData("put /p/lock theirs --lease=7", "Wrote 3 of 3", "a=1 b=2 c=3 lock=theirs@")]
     [InlineData("del /p/b", "a key of the file was deleted", "c=3 x=9")]
     [InlineData("del /p/c", "a key of the file was deleted", "b=0 x=9")]
@@ -231,6 +232,27 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         Assert.Contains("file has changed", await RunAsync(command, FileOf("1"), code: 1));
         Assert.Contains(message, await RunAsync(command, file, code: message.StartsWith('W') ? 0 : 1));
         Assert.Equal(state, await StateAsync());
+    }
+
+    [Fact]
+    public async Task The_owner_of_a_key_that_a_plan_skips_for_its_lease_may_write_it_again()
+    {
+        string beat = $"put /p/a owner --lease={await GrantAsync()}";
+        await RunAsync(beat);
+        string plan = await RunAsync("import - --dry-run", FileOf("1", "2"));
+        await RunAsync(beat);
+        await RunAsync(CommandsIn(plan)[0], FileOf("1", "2"));
+        Assert.Equal("a=owner@ b=2", await StateAsync());
+    }
+
+    [Fact]
+    public async Task The_digest_of_a_copy_does_not_approve_a_rename()
+    {
+        await PutAsync("/p/a=1");
+        string command = CommandsIn(await RunAsync("copy /p/a /p/b --dry-run"))[0];
+        await RunAsync(command);
+        Assert.Contains("another cluster or request", await RunAsync(command.Replace("copy", "rename"), code: 1));
+        Assert.Equal("a=1 b=1", await StateAsync());
     }
 
     [Fact]
@@ -301,7 +323,7 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         await PutAsync("/s/a=1", "/s/b=2", "/p/b=2");
         string plan = await RunAsync($"{verb} /s/ /p/ --prefix --dry-run");
         await RunAllAsync($"del {key}", "compaction 5");
-        Assert.Contains("nothing was written: somebody has changed", await RunAsync(CommandsIn(plan)[0], code: 1));
+        Assert.Contains("nothing was written: a key was deleted", await RunAsync(CommandsIn(plan)[0], code: 1));
         Assert.Equal(state, await StateAsync());
     }
 

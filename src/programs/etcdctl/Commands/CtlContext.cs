@@ -147,7 +147,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         return new EtcdClient(adjust?.Invoke(options) ?? options);
     }
 
-    /// <summary>Whether a member answers at an endpoint in time. A refusal counts as an answer, so no password is needed.</summary>
+    /// <summary>Whether a member answers at an endpoint in time. A refusal counts as an answer.</summary>
     public async Task<bool> AnswersAsync(string endpoint, TimeSpan limit)
     {
         var anonymous = new ConnectionFlags(flags, Proxies, askPassword: () => "", ConnectionFlags.Own);

@@ -129,7 +129,7 @@ internal static class ImportCommand
         {
             > 0 and var changed => throw Outdated($"{PlanOutput.Keys(changed)} changed after revision {revision}"),
             _ when (missingThen ?? missing) != missing =>
-                throw Outdated($"a key of the file was deleted after revision {revision}"),
+                throw Outdated($"a key of the file was deleted after revision {revision}, or has got or lost a lease"),
             _ => (revision, digest),
         };
     }

@@ -76,7 +76,8 @@ internal sealed class MoveCommand(PrefixCommandContext context, bool isRename)
         output.EndPlan(plan.Revision, plan.Digest);
         if (context.Flags.Get(PlanApproval.PlanDigest) is { Length: > 0 } digest && !plan.Continues(digest))
         {
-            throw PlanStoppedException.Changed();
+            throw new PlanStoppedException("a key was deleted since the plan, or that is of another cluster or request. "
+                + "Make a new plan without --plan-digest and --plan-revision");
         }
 
         foreach (string note in plan.Notes())
@@ -92,7 +93,7 @@ internal sealed class MoveCommand(PrefixCommandContext context, bool isRename)
         // If the cluster has lower limits than usual, the user has agreed to one transaction, and is asked again.
         foreach (bool isAtOnce in plan.FitsTransaction ? (bool[])[true, false] : [false])
         {
-            output.Say(plan.DescribeTransactions(isAtOnce));
+            output.Say(mover.Move.DescribeTransactions(isAtOnce));
             if (!isApproved())
             {
                 return;

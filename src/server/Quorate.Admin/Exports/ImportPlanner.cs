@@ -68,9 +68,9 @@ internal sealed class ImportPlanner
     public ulong Digest { get; }
 
     /// <summary>
-    /// After planning, a hash of the file's keys that are missing, or were created after the revision of the plan. Writing the
-    /// plan, wholly or in part, leaves that set as it is. It grows only if somebody deletes a key, which after a compaction
-    /// leaves no other trace.
+    /// After planning, a hash of the file's keys that are missing or were created after the revision of the plan, and of those
+    /// that are skipped for a lease in the cluster. Writing the plan, wholly or in part, leaves it as it is. It changes if a key
+    /// is deleted, or gets or loses a lease, which after a compaction leaves no other trace.
     /// </summary>
     public string DigestOfMissing { get; private set; } = "";
 
@@ -102,9 +102,8 @@ internal sealed class ImportPlanner
         {
             yield return step switch
             {
-                _ when step.Now?.ModRevision > earlier && !IsLeftToItsOwner(step.Then ?? step.Now) =>
-                    step with { Action = UndoAction.SkipChanged },
                 _ when IsLeftToItsOwner(step.Then) || IsLeftToItsOwner(step.Now) => step with { Action = UndoAction.SkipLeased },
+                _ when step.Now?.ModRevision > earlier => step with { Action = UndoAction.SkipChanged },
                 _ => step,
             };
         }
@@ -113,10 +112,11 @@ internal sealed class ImportPlanner
 
         void NoteIfMissing(KeyValue? now, KeyValue? then)
         {
-            if (then is not null && !IsLeftToItsOwner(then) && (now is null || now.CreateRevision > (earlier ?? head)))
+            if (then is not null && !IsLeftToItsOwner(then)
+                && (now is null || now.CreateRevision > (earlier ?? head) || IsLeftToItsOwner(now)))
             {
                 missing.AppendData(then.Key.Span);
-                missing.AppendData([0]);
+                missing.AppendData([Convert.ToByte(IsLeftToItsOwner(now))]);
             }
         }
     }
@@ -136,7 +136,7 @@ internal sealed class ImportPlanner
 
         if (DigestOfMissing != missing)
         {
-            throw new PlanStoppedException("somebody has deleted a key of the file meanwhile");
+            throw new PlanStoppedException("a key of the file was deleted meanwhile, or has got or lost a lease");
         }
     }
 

@@ -20,4 +20,8 @@ internal sealed record KeyMove(ByteString From, ByteString To, bool IsPrefix, bo
             + "Both must, or neither",
         _ => null,
     };
+
+    public string DescribeTransactions(bool isAtOnce) => isAtOnce ? "This is one transaction."
+        : "This takes several transactions. "
+            + (IsRename ? "All keys are copied and verified before the first is deleted." : "The copies appear gradually.");
 }

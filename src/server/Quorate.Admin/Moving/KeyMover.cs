@@ -20,6 +20,8 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
 {
     private readonly LivePrefixClient _live = new(client, move.From);
 
+    public KeyMove Move => move;
+
     /// <summary>Reads the sources and their destinations. It writes nothing.</summary>
     /// <param name="earlier">The revision of a plan that was made earlier, and may be compacted; null to make a new plan.</param>
     /// <param name="show">Gets each key, in the order of their names.</param>
@@ -27,7 +29,7 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
     public async Task<MovePlan> PlanAsync(long? earlier, Func<MovedKey, Task> show, CancellationToken cancellation)
     {
         long head = await ReadHeadAsync(cancellation).ConfigureAwait(false);
-        var plan = new MovePlan(move, earlier > head
+        var plan = new MovePlan(move, _live.ClusterId, earlier > head
             ? throw new PlanStoppedException($"the cluster has no revision {earlier}: it is at {head}") : earlier ?? head);
         UndoCapacityCheck capacity = await UndoCapacityCheck.ReadAsync(client, cancellation).ConfigureAwait(false);
         await foreach (MovedKey key in ReadAsync(head, cancellation).ConfigureAwait(false))
@@ -65,12 +67,13 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
         CancellationToken cancellation)
     {
         List<UndoStep> steps = [];
-        var found = new MovePlan(move, revision);
         long head = await ReadHeadAsync(cancellation).ConfigureAwait(false);
+        var found = new MovePlan(move, _live.ClusterId, revision);
         await foreach (MovedKey key in ReadAsync(head, cancellation).ConfigureAwait(false))
         {
             found.Add(Unchanged(key, revision));
-            steps.AddRange(isAtOnce && found.FitsTransaction ? key.Steps(move.IsRename) : []);
+            steps.AddRange(isAtOnce && found.FitsTransaction
+                ? key.Steps(move.IsRename).Select(step => step.WithoutOldValues()) : []);
         }
 
         if (found.Count == 0 && await IsRenamedAsync(revision, cancellation).ConfigureAwait(false))

@@ -7,7 +7,7 @@ namespace Quorate.Admin.Moving;
 
 /// <summary>The totals of a copy or a rename, and what the user should know before agreeing to it.</summary>
 /// <param name="revision">Keys that are written after this revision stop the work.</param>
-internal sealed class MovePlan(KeyMove move, long revision)
+internal sealed class MovePlan(KeyMove move, ulong clusterId, long revision)
 {
     /// <summary>A transaction with two conditions for each key, and one for their prefix, fits etcd's default limits.</summary>
     private const int MaxKeysAtOnce = 63;
@@ -22,10 +22,11 @@ internal sealed class MovePlan(KeyMove move, long revision)
     public long Revision => revision;
 
     /// <summary>
-    /// A hash of the sources' names, and of which destinations were missing at the revision. Copying leaves it as it is, and the
-    /// deletion of a source or a destination changes it. That leaves no other trace after a compaction.
+    /// Has a part for the cluster and the request, and one for the sources' names and for which destinations were missing at the
+    /// revision. Copying leaves it as it is. The deletion of a source or a destination changes it, and after a compaction leaves
+    /// no other trace.
     /// </summary>
-    public string Digest => $"{_digest:x16}";
+    public string Digest => $"{Identity}{_digest:x16}";
 
     public long Count { get; private set; }
 
@@ -41,16 +42,19 @@ internal sealed class MovePlan(KeyMove move, long revision)
     /// <summary>The reasons, if any, for which the writes would stop halfway.</summary>
     public IReadOnlyList<string> Obstacles { get; set; } = [];
 
+    private string Identity =>
+        $"{clusterId ^ HashOf([.. move.From.Span, 0, .. move.To.Span, Convert.ToByte(move.IsRename)]):x16}-";
+
     /// <summary>
     /// Whether these keys are those of an earlier plan. If a rename finds all of them copied, only verified deletions are left,
     /// and it may itself have deleted the others.
     /// </summary>
-    public bool Continues(string digest) => digest == Digest || (move.IsRename && Count > 0 && Copied == Count);
+    public bool Continues(string digest) => digest == Digest
+        || (move.IsRename && Count > 0 && Copied == Count && digest.StartsWith(Identity, StringComparison.Ordinal));
 
     public void Add(MovedKey key)
     {
-        byte wasMissing = key.Now is null || key.Now.CreateRevision > revision ? (byte)1 : (byte)0;
-        _digest ^= BinaryPrimitives.ReadUInt64BigEndian(SHA256.HashData([.. key.Source.Key.Span, wasMissing]));
+        _digest ^= HashOf([.. key.Source.Key.Span, Convert.ToByte(key.Now is null || key.Now.CreateRevision > revision)]);
         Count++;
         Copied += key.IsCopied ? 1 : 0;
         Overwritten += key is { IsCopied: false, Now: not null } ? 1 : 0;
@@ -75,7 +79,5 @@ internal sealed class MovePlan(KeyMove move, long revision)
         return notes.Where(note => note.Applies).Select(note => note.Text);
     }
 
-    public string DescribeTransactions(bool isAtOnce) => isAtOnce ? "This is one transaction."
-        : "This takes several transactions. "
-            + (move.IsRename ? "All keys are copied and verified before the first is deleted." : "The copies appear gradually.");
+    private static ulong HashOf(ReadOnlySpan<byte> bytes) => BinaryPrimitives.ReadUInt64BigEndian(SHA256.HashData(bytes));
 }

@@ -43,6 +43,9 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
 
     public KeyRange Range { get; } = KeyRange.Prefix(EtcdBytes.Of(prefix));
 
+    /// <summary>The ID of the cluster; 0 before the first response.</summary>
+    public ulong ClusterId => _clusterId ?? 0;
+
     /// <summary>The highest revision that a response has reported.</summary>
     public long LastRevision { get; private set; }
 

@@ -24,4 +24,10 @@ internal sealed record UndoStep(UndoAction Action, KeyValue? Now, KeyValue? Then
     public ByteString Key => (Now ?? Then)!.Key;
 
     public bool Writes => Action is UndoAction.Create or UndoAction.Update or UndoAction.Delete;
+
+    /// <summary>Returns the step as it waits to be written. Its conditions need no values, which may be large.</summary>
+    public UndoStep WithoutOldValues() => this with { Now = WithoutValue(Now), Guard = WithoutValue(Guard) };
+
+    private static KeyValue? WithoutValue(KeyValue? pair) =>
+        pair is { Value.IsEmpty: false } ? new(pair) { Value = ByteString.Empty } : pair;
 }

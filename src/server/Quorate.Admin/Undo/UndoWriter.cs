@@ -85,7 +85,7 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
                 NewLease = await live.GrantAsync(ttl, cancellation).ConfigureAwait(false);
             }
 
-            batch.Add(step);
+            batch.Add(step.WithoutOldValues());
             bytes += SizeOf(step);
             wasAlone = isAlone;
         }
