@@ -19,10 +19,13 @@ public sealed class PartlyKnownTokenTests
     private const string Refusal = "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token";
     private const int Watches = 12;
 
-    [Fact]
-    public async Task Watches_work_while_one_member_knows_the_token()
+    /// <summary>With sticky balancing, the client has no connection yet to the other members.</summary>
+    [Theory]
+    [InlineData(Balancing.RoundRobin)]
+    [InlineData(Balancing.Sticky)]
+    public async Task Watches_work_while_one_member_knows_the_token(Balancing balancing)
     {
-        List<WatchResponse> responses = await WatchAsync([new(false), new(true), new(false)], 2 * Watches);
+        List<WatchResponse> responses = await WatchAsync([new(false), new(true), new(false)], 2 * Watches, balancing);
 
         Assert.Equal(Watches, responses.Count(response => response is { Created: true, Canceled: false }));
         Assert.Equal(Watches, responses.Where(response => response.Events.Count == 1).DistinctBy(each => each.WatchId).Count());
@@ -33,19 +36,20 @@ public sealed class PartlyKnownTokenTests
     {
         Member[] members = [new(false), new(false), new(false)];
 
-        List<WatchResponse> responses = await WatchAsync(members, Watches);
+        List<WatchResponse> responses = await WatchAsync(members, Watches, Balancing.Sticky);
 
         Assert.All(responses, response => Assert.True(response is { Created: true, Canceled: true, CancelReason: Refusal }));
         Assert.All(members, member => Assert.Equal(Watches, member.Refusals));
     }
 
     /// <summary>Creates all watches at once on one stream, and returns the first responses.</summary>
-    private static async Task<List<WatchResponse>> WatchAsync(Member[] members, int count)
+    private static async Task<List<WatchResponse>> WatchAsync(Member[] members, int count, Balancing balancing)
     {
         await using FakeServer first = await FakeServer.StartAsync(members[0]);
         await using FakeServer second = await FakeServer.StartAsync(members[1]);
         await using FakeServer third = await FakeServer.StartAsync(members[2]);
-        await using EtcdClient client = Patient.Client(first.Endpoint, second.Endpoint, third.Endpoint);
+        await using var client = new EtcdClient(
+            Patient.Options with { Endpoints = [first.Endpoint, second.Endpoint, third.Endpoint], Balancing = balancing });
         using var ending = new CancellationTokenSource(TimeSpan.FromMinutes(1));
         var call = new Call();
         using var stream =

@@ -131,7 +131,14 @@ internal class ClusterConnection : IAsyncDisposable
             options = options.WithHeaders([.. options.Headers ?? [], .. headers]);
         }
 
-        Endpoint endpoint = chosen ?? await Endpoints.NextAsync(deadline, cancellation).ConfigureAwait(false);
+        if (chosen is { IsConnected: false })
+        {
+            // No call may have needed this endpoint yet, and only a check connects it.
+            await chosen.CheckAsync().WaitAsync(cancellation).ConfigureAwait(false);
+        }
+
+        Endpoint endpoint = chosen is { IsConnected: true } ? chosen
+            : await Endpoints.NextAsync(deadline, cancellation).ConfigureAwait(false);
         _ = endpoint.ExpectResponseAsync();
         return (endpoint, options);
     }
