@@ -95,7 +95,9 @@ public sealed class KeyMoverTests
         await using UndoCluster etcd =
             await UndoCluster.StartAsync(("compat-version", "3.5"), ("quota-backend-bytes", "9000000"));
         await etcd.PutManyAsync(70, new string('v', 70_000));
-        await etcd.Client.DefragmentAsync();
+
+        // The size of a database counts only what is committed, and a snapshot waits for a commit.
+        await etcd.Client.SaveSnapshotAsync(Stream.Null);
         await etcd.Client.SetLimitAsync(LimitKind.Keys, "/", 139);
         Assert.Matches("(?s)limited to 139 keys, and needs 140.*its quota is 9000000",
             string.Concat((await PlanAsync(new KeyMover(etcd.Client, s_rename))).Obstacles));
