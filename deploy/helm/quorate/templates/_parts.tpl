@@ -1,9 +1,41 @@
 {{/*
-The name of the cluster, after which all objects are named and by which its pods are selected. The default cannot depend on whether
-there is a parent chart: under "helm template", an upgrade looks like an installation, and a new name is a new, empty cluster.
+The name of the cluster, after which all objects are named and by which its pods are selected. A new name is a new, empty cluster,
+and under "helm template" an upgrade looks like an installation. So the default differs from the release's name only where a parent
+chart takes that name, and no members are known to have it.
 */}}
 {{- define "quorate.name" -}}
-{{ tpl (.Values.fullnameOverride | default "") . | default .Release.Name }}
+{{- $own := print .Release.Name "-quorate" }}
+{{- if .Values.fullnameOverride }}
+  {{- tpl .Values.fullnameOverride . | default .Release.Name }}
+{{- else if include "quorate.hasMembers" (list . .Release.Name) }}
+  {{- .Release.Name }}
+{{- else if or (include "quorate.parentTakesName" .) (include "quorate.hasMembers" (list . $own)) }}
+  {{- $own }}
+{{- else }}
+  {{- .Release.Name }}
+{{- end }}
+{{- end }}
+
+{{/* Takes the chart's context and a name. Gives text if this release has a StatefulSet of that name which runs members. */}}
+{{- define "quorate.hasMembers" -}}
+{{- with lookup "apps/v1" "StatefulSet" (first .).Release.Namespace (last .) }}
+  {{- $release := (first $).Release.Name }}
+  {{- if and (contains "--join=" (join " " (first .spec.template.spec.containers).command))
+    (eq $release (dig "metadata" "annotations" "meta.helm.sh/release-name" $release .)) }}yes{{ end }}
+{{- end }}
+{{- end }}
+
+{{/*
+Gives text if a parent chart names its objects after the release. A chart from "helm create" does so if the release's name contains
+its own. A dependency cannot see the objects, but it can see the template CHART.chart of such a chart. An empty definition does not
+replace an existing one, and keeps "include" from failing without one.
+*/}}
+{{- define "quorate.parentTakesName" -}}
+{{- range splitList "/charts/" .Template.BasePath | initial }}
+  {{- if contains . $.Release.Name }}
+    {{- tpl (printf `{{ define "%s.chart" }}{{ end }}{{ include "%s.chart" . }}` . .) $ }}
+  {{- end }}
+{{- end }}
 {{- end }}
 
 {{- define "quorate.scheme" -}}
