@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 using Quorate.Mvcc.Indexing;
+using Quorate.Storage.Bolt;
 using SortTarget = Quorate.Protocol.RangeRequest.Types.SortTarget;
 
 namespace Quorate.Mvcc.Reading;
@@ -156,6 +157,12 @@ internal sealed class RangeKeySorter(MovableReadHold read, ReadPosition position
             else
             {
                 (node, later) = (later.Head, new Run(nodes[later.Head].Next, later.Length - 1));
+            }
+
+            // The nodes of a long run lie far apart, so ask early for the one that follows the new head.
+            if (nodes[node].Next is not None and int head && nodes[head].Next is not None and int following)
+            {
+                CpuPrefetch.Prefetch(ref nodes[following]);
             }
 
             if (isFull)

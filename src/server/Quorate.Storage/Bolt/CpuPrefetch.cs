@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using System.Runtime.Intrinsics.X86;
 
 namespace Quorate.Storage.Bolt;
@@ -22,4 +23,7 @@ internal static unsafe class CpuPrefetch
             Sse.Prefetch0(line);
         }
     }
+
+    /// <summary>Hints that an item will be read soon. If the garbage collector moves it meanwhile, the hint is wasted.</summary>
+    public static void Prefetch<T>(ref T item) => Prefetch((byte*)Unsafe.AsPointer(ref item), 1);
 }

@@ -155,11 +155,15 @@ internal readonly unsafe struct Page
     }
 
     /// <summary>
-    /// Guesses the index of a key in a child of this branch. The keys of "key", the largest bucket, begin with their revision,
-    /// and revisions are consecutive until a compaction. So the index is often the difference between the key's revision and that
-    /// of the child's first key.
+    /// Guesses the index of a key in a child of this branch. The keys of "key", the largest bucket, begin with their revision and
+    /// end with their number within it, and both are consecutive until a compaction. So the index is often the difference in the
+    /// first of these in which the key differs from the child's first key.
     /// </summary>
-    public ulong GuessIndex(ReadOnlySpan<byte> key, int child) => Count == 0 ? 0 : PrefixOf(key) - PrefixOf(Key(child));
+    public ulong GuessIndex(ReadOnlySpan<byte> key, int child)
+    {
+        ReadOnlySpan<byte> first = Count == 0 ? key : Key(child);
+        return PrefixOf(key) - PrefixOf(first) is not 0 and ulong revisions ? revisions : SuffixOf(key) - SuffixOf(first);
+    }
 
     /// <summary>Prefetches the key that <see cref="TryGetValue"/> reads first.</summary>
     public void PrefetchKey(ulong guess)
@@ -179,6 +183,8 @@ internal readonly unsafe struct Page
     }
 
     private static ulong PrefixOf(ReadOnlySpan<byte> key) => key.Length < 8 ? 0 : BinaryPrimitives.ReadUInt64BigEndian(key);
+
+    private static ulong SuffixOf(ReadOnlySpan<byte> key) => key.Length < 8 ? 0 : PrefixOf(key[^8..]);
 
     private long End(ReadOnlySpan<byte> last) => (byte*)Unsafe.AsPointer(ref MemoryMarshal.GetReference(last))
         + last.Length - _start;

@@ -1,6 +1,7 @@
 using System.Text;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
+using Quorate.Storage.Schema;
 
 namespace Quorate.Storage.Tests.Bolt;
 
@@ -137,6 +138,29 @@ public sealed class BoltModelTests
                 Assert.Equal(model.GetValueOrDefault(key), isFound ? Encoding.ASCII.GetString(value) : null);
             }
         }
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void The_place_of_a_row_in_its_leaf_is_guessed_for_single_writes_and_within_a_transaction(bool isOneRevision)
+    {
+        using var directory = new TemporaryDirectory();
+        using BoltDatabase database = BoltDatabase.Open(LocalFileSystem.Instance, directory["db"]);
+        List<byte[]> keys = [.. Enumerable.Range(2, 1000)
+            .Select(number => isOneRevision ? RevisionKey.Encode(2, number, false) : RevisionKey.Encode(number, 0, false))];
+        using (BoltWriteTransaction transaction = database.BeginWrite())
+        {
+            keys.ForEach(key => transaction.Bucket("key"u8).Put(key, [1]));
+            transaction.Commit();
+        }
+
+        using BoltReadTransaction reader = database.BeginRead();
+        Assert.All(keys, key =>
+        {
+            Page leaf = reader.Bucket("key"u8)!.LeafOf(key, out Page branch, out int child);
+            Assert.Equal((ulong)leaf.Find(key).Index, branch.GuessIndex(key, child));
+        });
     }
 
     [Fact]
