@@ -96,7 +96,7 @@ internal sealed class ProcessWatchdog
             {
                 OutOfMemoryException or ThreadStartException when !ThreadPoolLimit.CanStartThread() =>
                     [("error", "out of threads or memory"), ("remedy", ThreadRemedy)],
-                OutOfMemoryException => [("error", FatalExit.OutOfMemory), ("remedy", MemoryRemedy)],
+                OutOfMemoryException => [("error", FatalExit.OutOfMemory), ("remedy", MemoryRemedy), .. DescribeHeap()],
                 _ => [("error", error.Message)],
             };
             _log.Fatal(FatalExit.Message, [("task", task), .. cause, ("stacktrace", error.ToString())]);
@@ -111,6 +111,13 @@ internal sealed class ProcessWatchdog
         }
 
         FatalExit.WriteAndExit(task, _isOutOfMemory);
+    }
+
+    /// <summary>Tells a heap that was full of live objects from one that the collector could not use.</summary>
+    private static (string, object?)[] DescribeHeap()
+    {
+        GCMemoryInfo last = GC.GetGCMemoryInfo(GCKind.FullBlocking);
+        return [("live-heap-bytes", last.PromotedBytes), ("heap-limit-bytes", last.TotalAvailableMemoryBytes)];
     }
 
     /// <summary>
