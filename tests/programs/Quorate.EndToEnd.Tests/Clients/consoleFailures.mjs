@@ -115,9 +115,14 @@ export async function endedLogin() {
     await button(key, 'Edit').click();
     await key.getByLabel('Value').fill('typed');
 
+    // The page says only for a moment that it is connecting again, so the page itself records that.
+    await watch.locator('body').evaluate((body) => {
+        const record = () => body.textContent.includes('Connecting again') && body.setAttribute('data-was-away', '');
+        new globalThis.MutationObserver(record).observe(body, { childList: true, characterData: true, subtree: true });
+    });
     await endLogins('ann');
     await Promise.all(sockets.splice(0).map((socket) => socket.close()));
-    await watch.getByText('Connecting again').waitFor();
+    await watch.locator('body[data-was-away]').waitFor();
     await watch.getByRole('status').getByText('Live').waitFor();
     await put('/w/login/key', 'theirs');
     await watch.locator('.events li', { hasText: 'theirs' }).waitFor();
@@ -125,7 +130,7 @@ export async function endedLogin() {
 
     // The edit also outlasts a visit to another page. Escape does not agree to overwrite anything.
     await button(key, 'Show it').click();
-  await key.locator('.value', { hasText: 'theirs' }).waitFor();
+    await key.locator('.value', { hasText: 'theirs' }).waitFor();
     await key.getByRole('link', { name: 'Your edit is not saved yet' }).click();
     await endLogins('ann');
     await button(key, 'Save').click();

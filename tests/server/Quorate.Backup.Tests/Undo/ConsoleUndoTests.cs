@@ -81,6 +81,9 @@ public sealed class ConsoleUndoTests
         EtcdClient second = members.Connect(options => options with { Endpoints = [options.Endpoints[1]] });
         await second.SetLimitAsync(LimitKind.Keys, "/", 0);
         await Assert.ThrowsAnyAsync<EtcdException>(() => second.PutAsync("/a", ""));
+
+        // After a linearizable read, the first member knows the client URL that the second has published.
+        await first.Client.GetPrefixAsync("/");
         Assert.Contains("\"refusals\":1}],\"notes\":[]", await CallAsync(first, "limits", Body("{}")), StringComparison.Ordinal);
     }
 
