@@ -1,7 +1,7 @@
 # deploy/kubernetes.md describes the procedures.
 
-# The NAME after which all objects are named, such as "{{ .Release.Name }}-etcd". The default is the name of the Helm release, with
-# "-quorate" if a parent chart takes that name. Never change the NAME of a cluster: that gives a new one with empty volumes.
+# The NAME after which all objects are named; by default that of the Helm release. In a parent chart, set it before you install,
+# for example to "{{ .Release.Name }}-etcd". Never change it later: that gives a new cluster with empty volumes.
 fullnameOverride: ""
 
 # Required: the image of a release in your registry, such as registry.example/quorate:VERSION.

@@ -11,11 +11,12 @@ Refuses an upgrade that would interrupt the running cluster. "helm template" and
 data must never depend on it.
 */}}
 {{- define "quorate.checkUpgrade" -}}
-{{- $cluster := include "quorate.name" . }}
-{{- range list .Release.Name (print .Release.Name "-quorate") }}
-  {{- if and (ne . $cluster) (include "quorate.hasMembers" (list $ .)) (not (include "quorate.hasMembers" (list $ $cluster))) }}
-    {{- cat "the cluster is named" (print (quote .) ",") "and another name would replace its members by empty ones."
-      "Remove fullnameOverride" | fail }}
+{{- $cluster := include "quorate.clusterName" . }}
+{{- with ne $cluster .Release.Name | ternary (lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name) dict }}
+  {{- /* It is the parent chart's unless it runs this chart's members. */}}
+  {{- if and (not $.Values.rollout.force) (contains "--join=" (join " " (first .spec.template.spec.containers).command)) }}
+    {{- cat "the cluster is named" (print (quote $.Release.Name) ",") "and another name would replace its members by empty ones."
+      "Remove fullnameOverride. If you do want a new, empty cluster, set rollout.force=true" | fail }}
   {{- end }}
 {{- end }}
 {{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $cluster }}

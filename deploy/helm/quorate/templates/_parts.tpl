@@ -1,41 +1,10 @@
 {{/*
-The name of the cluster, after which all objects are named and by which its pods are selected. A new name is a new, empty cluster,
-and under "helm template" an upgrade looks like an installation. So the default differs from the release's name only where a parent
-chart takes that name, and no members are known to have it.
+The name of the cluster, after which all objects are named and by which its pods are selected. The default cannot depend on whether
+there is a parent chart: under "helm template", an upgrade looks like an installation, and a new name is a new, empty cluster.
+This template is not called quorate.name, because a parent chart from "helm create quorate" would replace that with its own.
 */}}
-{{- define "quorate.name" -}}
-{{- $own := print .Release.Name "-quorate" }}
-{{- if .Values.fullnameOverride }}
-  {{- tpl .Values.fullnameOverride . | default .Release.Name }}
-{{- else if include "quorate.hasMembers" (list . .Release.Name) }}
-  {{- .Release.Name }}
-{{- else if or (include "quorate.parentTakesName" .) (include "quorate.hasMembers" (list . $own)) }}
-  {{- $own }}
-{{- else }}
-  {{- .Release.Name }}
-{{- end }}
-{{- end }}
-
-{{/* Takes the chart's context and a name. Gives text if this release has a StatefulSet of that name which runs members. */}}
-{{- define "quorate.hasMembers" -}}
-{{- with lookup "apps/v1" "StatefulSet" (first .).Release.Namespace (last .) }}
-  {{- $release := (first $).Release.Name }}
-  {{- if and (contains "--join=" (join " " (first .spec.template.spec.containers).command))
-    (eq $release (dig "metadata" "annotations" "meta.helm.sh/release-name" $release .)) }}yes{{ end }}
-{{- end }}
-{{- end }}
-
-{{/*
-Gives text if a parent chart names its objects after the release. A chart from "helm create" does so if the release's name contains
-its own. A dependency cannot see the objects, but it can see the template CHART.chart of such a chart. An empty definition does not
-replace an existing one, and keeps "include" from failing without one.
-*/}}
-{{- define "quorate.parentTakesName" -}}
-{{- range splitList "/charts/" .Template.BasePath | initial }}
-  {{- if contains . $.Release.Name }}
-    {{- tpl (printf `{{ define "%s.chart" }}{{ end }}{{ include "%s.chart" . }}` . .) $ }}
-  {{- end }}
-{{- end }}
+{{- define "quorate.clusterName" -}}
+{{ tpl (.Values.fullnameOverride | default "") . | default .Release.Name }}
 {{- end }}
 
 {{- define "quorate.scheme" -}}
@@ -52,7 +21,7 @@ replace an existing one, and keeps "include" from failing without one.
 topologyKey: {{ last . }}
 labelSelector:
   matchLabels:
-    app.kubernetes.io/name: {{ include "quorate.name" (first .) }}
+    app.kubernetes.io/name: {{ include "quorate.clusterName" (first .) }}
 {{- end }}
 
 {{/* Takes two maps. The defaults are not in values.yaml, because "helm upgrade --reuse-values" would omit new ones. */}}
@@ -138,7 +107,7 @@ readinessProbe: {httpGet: {path: /readyz, port: metrics}, periodSeconds: 2, time
 {{- define "quorate.tlsVolume" -}}
 - name: tls
   secret:
-    secretName: {{ coalesce .profileSecret .Values.tls.secretName .Values.tls.clusterSecret (print (include "quorate.name" .) "-secret") }}
+    secretName: {{ coalesce .profileSecret .Values.tls.secretName .Values.tls.clusterSecret (print (include "quorate.clusterName" .) "-secret") }}
     defaultMode: 0440
 {{- end }}
 
@@ -158,7 +127,7 @@ resources:
 env:
   {{- include "quorate.variables" . | nindent 2 }}
   - name: ETCDCTL_ENDPOINTS
-    value: {{ include "quorate.scheme" . }}://{{ include "quorate.name" . }}-client.$(NAMESPACE).svc:2379
+    value: {{ include "quorate.scheme" . }}://{{ include "quorate.clusterName" . }}-client.$(NAMESPACE).svc:2379
   # A snapshot is checked in a temporary file.
   - name: TMPDIR
     value: /var/lib/scratch

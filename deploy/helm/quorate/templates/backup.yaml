@@ -1,4 +1,4 @@
-{{- $cluster := include "quorate.name" . -}}
+{{- $cluster := include "quorate.clusterName" . -}}
 {{- if .Values.backup.enabled -}}
 {{- if and .Values.backup.profileSecret (or .Values.tls.secretName (not .Values.tls.enabled)) }}
   {{- fail "backup.profileSecret needs a cluster secret: tls.enabled, and no tls.secretName" }}

@@ -1,4 +1,4 @@
-{{- $cluster := include "quorate.name" . -}}
+{{- $cluster := include "quorate.clusterName" . -}}
 # Draining nodes stops one member at a time, and none while another one is down.
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -1,4 +1,4 @@
-{{- $cluster := include "quorate.name" . -}}
+{{- $cluster := include "quorate.clusterName" . -}}
 {{- if .Values.monitoring.enabled -}}
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor

@@ -1,4 +1,4 @@
-{{- $cluster := include "quorate.name" . -}}
+{{- $cluster := include "quorate.clusterName" . -}}
 {{- if .Values.rescue.enabled -}}
 {{- $member := print $cluster "-" .Values.rescue.member -}}
 # A pod in which "kubectl exec" runs etcdutl on the volume of {{ $member }}. By itself it changes nothing.

@@ -1,4 +1,4 @@
-{{- $cluster := include "quorate.name" . -}}
+{{- $cluster := include "quorate.clusterName" . -}}
 # Gives each pod a name of its own, and resolves to all of them. Pods need their names to join, before they are ready.
 apiVersion: v1
 kind: Service

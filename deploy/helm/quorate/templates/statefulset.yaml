@@ -1,4 +1,4 @@
-{{- $cluster := include "quorate.name" . -}}
+{{- $cluster := include "quorate.clusterName" . -}}
 {{- include "quorate.checkTls" .Values.tls -}}
 {{- include "quorate.checkUpgrade" . -}}
 {{- $scheme := include "quorate.scheme" . -}}

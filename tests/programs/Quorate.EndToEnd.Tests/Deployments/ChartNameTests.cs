@@ -7,45 +7,31 @@ namespace Quorate.EndToEnd.Tests.Deployments;
 [Interop]
 public sealed class ChartNameTests : IDisposable
 {
-    private readonly string _folder = Directory.CreateTempSubdirectory("quorate-chart-").FullName;
+    private readonly string _parent = Directory.CreateTempSubdirectory("quorate-chart-").FullName;
 
-    private static string Chart => DeployFolder.PathOf("helm/quorate");
+    public void Dispose() => Directory.Delete(_parent, recursive: true);
 
-    public void Dispose() => Directory.Delete(_folder, recursive: true);
-
-    /// <summary>Where the parent leaves the release's name free, an existing cluster must keep its names and selectors.</summary>
+    /// <summary>Without a name, an existing release must keep all its names and selectors.</summary>
     [Theory]
-    [InlineData("shop", false, "", "shop")]
-    [InlineData("live", true, "", "live")]
-    [InlineData("shop", true, "", "shop-quorate")]
-    [InlineData("my-shop", true, "", "my-shop-quorate")]
-    [InlineData("shop", true, "shop", "shop")]
-    [InlineData("shop", false, "{{ .Release.Name }}-etcd", "shop-etcd")]
-    public async Task A_dependency_gives_the_objects_of_a_release_with_its_name(string release, bool isApplication, string name,
-        string expected)
+    [InlineData("", "shop")]
+    [InlineData("store", "store")]
+    [InlineData("{{ .Release.Name }}-etcd", "shop-etcd")]
+    public async Task A_dependency_gives_the_objects_of_a_release_with_its_name(string name, string release)
     {
-        string parent = await CreateParentAsync(_folder, isApplication);
-        await File.AppendAllTextAsync($"{parent}/values.yaml", $"\nquorate: {{fullnameOverride: '{name}'}}");
+        string chart = DeployFolder.PathOf("helm/quorate");
+        await File.WriteAllTextAsync($"{_parent}/Chart.yaml", "{apiVersion: v2, name: shop, version: 1.0.0}");
+        await File.WriteAllTextAsync($"{_parent}/values.yaml", $"quorate: {{fullnameOverride: '{name}'}}");
+        Directory.CreateDirectory($"{_parent}/charts");
 
-        Assert.Equal(await RenderAsync(expected, Chart, ""), await RenderAsync(release, parent, "quorate."));
+        // A parent that is called like its dependency gets these templates from "helm create", and they apply to both.
+        await HelmAsync("create", $"{_parent}/quorate");
+        Directory.CreateDirectory($"{_parent}/templates");
+        File.Move($"{_parent}/quorate/templates/_helpers.tpl", $"{_parent}/templates/_helpers.tpl");
+        await HelmAsync("package", chart, $"--destination={_parent}/charts");
+
+        Assert.Equal(await RenderAsync(release, chart, ""), await RenderAsync("shop", _parent, "quorate."));
     }
 
-    /// <summary>Creates the chart "shop", which depends on ours, and returns its folder.</summary>
-    /// <param name="isApplication">Whether it has the templates of "helm create", or none.</param>
-    internal static async Task<string> CreateParentAsync(string folder, bool isApplication)
-    {
-        string parent = $"{Directory.CreateDirectory(folder).FullName}/shop";
-        await HelmAsync("create", parent);
-        if (!isApplication)
-        {
-            Directory.Delete($"{parent}/templates", recursive: true);
-        }
-
-        await HelmAsync("package", Chart, $"--destination={parent}/charts");
-        return parent;
-    }
-
-    /// <summary>Returns the objects of our chart.</summary>
     private static async Task<string[]> RenderAsync(string release, string chart, string prefix)
     {
         string[] values =
@@ -54,8 +40,7 @@ public sealed class ChartNameTests : IDisposable
             "monitoring.rules.alerts=job=\"etcd\"",
         ];
         string yaml = await HelmAsync(["template", release, chart, .. values.Select(value => $"--set={prefix}{value}")]);
-        return [.. yaml.Split("# Source: ").Select(part => part.Split("quorate/templates/", 2)).Where(part => part.Length == 2)
-            .Select(part => part[1].TrimEnd('-', '\n'))];
+        return [.. yaml.Split('\n').Where(line => !line.StartsWith("# Source:", StringComparison.Ordinal))];
     }
 
     private static Task<string> HelmAsync(params string[] arguments) =>

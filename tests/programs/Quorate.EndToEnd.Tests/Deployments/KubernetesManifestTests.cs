@@ -63,6 +63,7 @@ public sealed class KubernetesManifestTests : IDisposable
             + "{.items[1].spec.template.spec.topologySpreadConstraints[-1:].topologyKey}"));
         Assert.Contains("podLabels cannot change", await HelmErrorAsync(@"--set=podLabels.app\.kubernetes\.io/name=other"));
         Assert.Contains("Remove fullnameOverride", await HelmErrorAsync("--set=fullnameOverride=other"));
+        Assert.Equal("", await HelmErrorAsync("--dry-run=server", "--set=fullnameOverride=other,rollout.force=true"));
         Assert.Contains("the members use the dataFolder \"data\"", await HelmErrorAsync("--set=dataFolder=restored"));
         await KubectlAsync("patch", "statefulset/etcd", "--subresource=status",
             """--patch={"status":{"replicas":3,"readyReplicas":2}}""");
@@ -71,27 +72,12 @@ public sealed class KubernetesManifestTests : IDisposable
         Assert.Contains("tls.enabled cannot change", await HelmErrorAsync("--set=replicas=2"));
         Assert.Equal("", await HelmErrorAsync("--force-conflicts", "--set=rollout.force=true,rollout.partition=2"));
 
-        // A dependency keeps its name, whether its parent gains or loses the templates by which the default is chosen.
-        string wrapper = await ChartNameTests.CreateParentAsync($"{_folder}/wrapper", isApplication: false);
-        string application = await ChartNameTests.CreateParentAsync($"{_folder}/application", isApplication: true);
-        foreach ((string release, string chart) in ((string, string)[])
-            [("old-shop", wrapper), ("old-shop", application), ("new-shop", application), ("new-shop", wrapper)])
-        {
-            Assert.DoesNotContain("Error",
-                await InstallAsync(release, chart, [$"--set=quorate.image=quorate,fullnameOverride=app-{release}"]));
-        }
-
-        Assert.Equal("etcd new-shop-quorate old-shop",
-            await KubectlAsync("get", "statefulsets", "--output=jsonpath={.items[*].metadata.name}"));
-
-        Task<string> HelmErrorAsync(params string[] flags) =>
-            InstallAsync("etcd", DeployFolder.PathOf("helm/quorate"), ["--set=image=quorate", .. flags]);
-
-        async Task<string> InstallAsync(string release, string chart, string[] flags)
+        async Task<string> HelmErrorAsync(params string[] flags)
         {
             Command helm = await Command.RunAsync(ControlPlane.Find("helm"),
             [
-                plane.AccessFlag, $"--namespace={PodManifest.Namespace}", "upgrade", "--install", release, chart, .. flags,
+                plane.AccessFlag, $"--namespace={PodManifest.Namespace}", "upgrade", "--install", "etcd",
+                DeployFolder.PathOf("helm/quorate"), "--set=image=quorate", .. flags,
             ], environment: new Dictionary<string, string> { ["KUBECACHEDIR"] = $"{_folder}/cache" });
             return helm.Error;
         }
