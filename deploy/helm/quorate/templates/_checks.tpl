@@ -12,14 +12,15 @@ data must never depend on it.
 */}}
 {{- define "quorate.checkUpgrade" -}}
 {{- $cluster := include "quorate.clusterName" . }}
-{{- with ne $cluster .Release.Name | ternary (lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name) dict }}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $cluster }}
+{{- with and (not $running) (not .Values.rollout.force) (lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name) }}
   {{- /* It is the parent chart's unless it runs this chart's members. */}}
-  {{- if and (not $.Values.rollout.force) (contains "--join=" (join " " (first .spec.template.spec.containers).command)) }}
+  {{- if contains "--join=" (join " " (first .spec.template.spec.containers).command) }}
     {{- cat "the cluster is named" (print (quote $.Release.Name) ",") "and another name would replace its members by empty ones."
       "Remove fullnameOverride. If you do want a new, empty cluster, set rollout.force=true" | fail }}
   {{- end }}
 {{- end }}
-{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $cluster }}
+{{- with $running }}
   {{- $members := min .spec.replicas $.Values.replicas }}
   {{- $ready := int64 .status.readyReplicas }}
 

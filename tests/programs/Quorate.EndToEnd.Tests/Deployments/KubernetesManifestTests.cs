@@ -72,6 +72,12 @@ public sealed class KubernetesManifestTests : IDisposable
         Assert.Contains("tls.enabled cannot change", await HelmErrorAsync("--set=replicas=2"));
         Assert.Equal("", await HelmErrorAsync("--force-conflicts", "--set=rollout.force=true,rollout.partition=2"));
 
+        // A second cluster needs no force for its later upgrades.
+        await File.WriteAllTextAsync($"{_folder}/other.yaml", await Command.OutputAsync(ControlPlane.Find("helm"),
+            ["--kubeconfig=/dev/null", "template", "other", DeployFolder.PathOf("helm/quorate"), "--set=image=quorate"]));
+        await KubectlAsync("create", $"--filename={_folder}/other.yaml");
+        Assert.Equal("", await HelmErrorAsync("--dry-run=server", "--take-ownership", "--set=fullnameOverride=other"));
+
         async Task<string> HelmErrorAsync(params string[] flags)
         {
             Command helm = await Command.RunAsync(ControlPlane.Find("helm"),
