@@ -18,10 +18,10 @@ prepare() {
 }
 
 page() { block "$checkout/docs/start/kubeadm.md" "$@"; }
-manual() { # manual HEADING [NUMBER]: runs a block of the page on cp1
+manual() { # manual HEADING [NUMBER [ASSIGNMENT]]: runs a block of the page on cp1
   local variables commands
-  variables=$(page 'Migrate an existing cluster' 2 | grep -v ^etcdctl) && commands=$(page "$@") &&
-    guest "$variables; export ETCDCTL_{DIAL,COMMAND}_TIMEOUT=1m; set -x; $commands" &>> "$work/manual.log"
+  variables=$(page 'Migrate an existing cluster' 2 | grep -v ^etcdctl) && commands=$(page "${@:1:2}") &&
+    guest "$variables; export ETCDCTL_{DIAL,COMMAND}_TIMEOUT=1m; set -x; ${3:+$3; }$commands" &>> "$work/manual.log"
 }
 member() { # member NUMBER ARGUMENT...
   local pki=$work/plane/etc/kubernetes/pki/etcd
@@ -97,20 +97,22 @@ restore() {
   guest 'cat backup.db' > "$work/backup.db"
   kubectl delete configmap saved > /dev/null
   kubectl create configmap discarded > /dev/null
-  manual Restore 1
+  local bump
+  bump=$(guest "$(page Restore 1)")
+  manual Restore 2 "$bump"
   stop_control_plane
-  manual Restore 2
+  manual Restore 3
   stop_native cp{2,3}/etcd
   # The restore discards the writes since the snapshot.
   stop_writer
   cp "$work/saved" "$work/acknowledged"
   start_writer any_member
   for number in 2 3; do
-    for each in 1 2 3; do page Restore $each; done | sed -e "/--name/s/1/$number/; /--name/s/0\.1:/0.$number:/" \
+    { echo "$bump" && for each in 2 3 4; do page Restore $each; done; } | sed -e "/--name/s/1/$number/; /--name/s/0\.1:/0.$number:/" \
       -e 's/{etcd,.*}/etcd/' | relocate cp$number | (cd "$work" && bash -ex &>> manual.log)
   done
   for node in cp2 cp3; do start_native $node etcd --compat-version=3.5; done
-  manual Restore 3
+  manual Restore 4
   wait_for member 1 endpoint health
   start_control_plane 10.0.0.2
   check VERSION

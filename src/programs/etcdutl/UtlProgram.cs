@@ -90,6 +90,11 @@ internal static class UtlProgram
         new("recover", "<data-dir>...",
             "Reads the remaining data directories of a cluster that has lost its quorum, and prints the steps to recover it",
             "etcdutl recover m1.etcd", RecoverCommand.Flags, RecoverCommand.Run),
+        new("snapshot bump", "<filename>",
+            "Prints the --bump-revision that starts a restore of a snapshot above all revisions that clients have seen, even if "
+            + "the cluster was recovered or restored since. It depends on the clock, so run it once, and give all members the "
+            + "result",
+            "etcdutl snapshot bump backup.db", _ => { }, SnapshotBumpCommand.Run),
         new("snapshot restore", "<filename> [options]",
             "Restores a snapshot file into a data directory for one member of a new cluster",
             "etcdutl snapshot restore backup.db --name m1 --initial-cluster m1=http://127.0.0.1:2380 "

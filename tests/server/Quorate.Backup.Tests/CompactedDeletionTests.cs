@@ -1,6 +1,7 @@
 using Quorate.Backup.Offline;
 using Quorate.Backup.Restore;
 using Quorate.Diagnostics.Logging;
+using Quorate.Etcdutl.Commands;
 using Quorate.Mvcc.Backing;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
@@ -34,6 +35,21 @@ public sealed class CompactedDeletionTests : IDisposable
 
     [Fact]
     public void A_bump_counts_from_the_last_row_as_in_etcd() => Assert.Equal(51, Restore(bump: 49));
+
+    /// <summary>The compaction is far ahead of the clock's count, so only the margin goes on top of it.</summary>
+    [Fact]
+    public void The_printed_bump_makes_up_for_the_removed_rows()
+    {
+        const long Compacted = 1L << 50;
+        using (Backend backend = Backend.Open(LocalFileSystem.Instance, $"{_path}/db"))
+        {
+            backend.Put(Buckets.Meta, MetaKeys.FinishedCompaction, RevisionKey.Encode(Compacted, 0, false));
+            backend.Commit();
+        }
+
+        File.SetLastWriteTimeUtc($"{_path}/db", DateTime.UtcNow.AddDays(1));
+        Assert.Equal(Compacted + 2_000_000_000, Restore(SnapshotBumpCommand.BumpFor($"{_path}/db", TimeSpan.Zero)));
+    }
 
     private long Restore(long bump)
     {

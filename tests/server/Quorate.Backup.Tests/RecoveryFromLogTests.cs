@@ -4,6 +4,7 @@ using Quorate.Backup.Restore;
 using Quorate.Client;
 using Quorate.Etcdutl.Commands;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Recovering;
 using Quorate.Replication.Starting;
 using Quorate.Server.Hosting;
 
@@ -31,10 +32,14 @@ public sealed class RecoveryFromLogTests : IDisposable
         {
             DirectoryReport report = DamageAndRead($"{round}", damage);
             var survivors = new SurvivingMembers([report]);
-            Assert.Equal((false, false), (survivors.HasQuorum, survivors.MayHaveLost));
-            QuorumRecovery.Apply(report, $"{report.Path}/member/wal", $"{_folder}/{round + 1}", [PeerUrl],
-                QuorumRecovery.ChooseStart(survivors, $"{report.Path}/member/wal", DateTimeOffset.UtcNow));
-            await WriteAsync($"{round + 1}", keysBefore: 20 * (round + 1));
+            Assert.False(survivors.HasQuorum);
+
+            // Only a recovery that keeps the revision keeps the log, from which the next one can rebuild.
+            string log = $"{report.Path}/member/wal";
+            RaisedStart? raised = round == 0 ? null : QuorumRecovery.ChooseStart(survivors, log, DateTimeOffset.UtcNow);
+            Assert.Equal(round == 1, raised is not null);
+            QuorumRecovery.Apply(report, log, $"{_folder}/{round + 1}", [PeerUrl], raised);
+            await WriteAsync($"{round + 1}", keysBefore: 20 * (round + 1), raised?.Revision);
         }
     }
 
@@ -91,7 +96,7 @@ public sealed class RecoveryFromLogTests : IDisposable
         };
 
         var survivors = new SurvivingMembers([learner, voter]);
-        List<string> steps = new RecoveryShellCommands(survivors, new PeerUrlChanges("", survivors), "new").Grow(false, null);
+        List<string> steps = new RecoveryShellCommands(survivors, new PeerUrlChanges("", survivors), "new").Grow(false, "");
 
         Assert.Equal(chosen, Path.GetFileName(survivors.Best.Path));
         Assert.Contains(advice, string.Join('\n', steps));
@@ -111,7 +116,7 @@ public sealed class RecoveryFromLogTests : IDisposable
         return DataDirectoryReader.Read($"{_folder}/{name}", "", TimeSpan.Zero, salvages: true);
     }
 
-    private async Task WriteAsync(string name, int keysBefore)
+    private async Task WriteAsync(string name, int keysBefore, long? raised = null)
     {
         await using EtcdServer server = await EtcdServer.StartAsync(new EtcdServerOptions
         {
@@ -127,7 +132,7 @@ public sealed class RecoveryFromLogTests : IDisposable
         Assert.Equal(keysBefore, (await client.GetPrefixAsync("")).Count);
         for (int number = keysBefore; number < keysBefore + 20; number++)
         {
-            Assert.Equal(number + 2, await client.PutAsync($"key{number}", "value"));
+            Assert.Equal((raised - keysBefore ?? 1) + number + 1, await client.PutAsync($"key{number}", "value"));
         }
 
         // Snapshots are saved in the background. Without one, a member would simply replay its log into an empty database.

@@ -24,8 +24,8 @@ internal static class BackupRestoreCommand
         "Backup series to restore from, such as history-0001. A backup starts a new series "
         + "whenever the cluster is wiped or restored; \"backup list\" shows them");
     private static readonly Flag<string> s_point = Flag.Text("point", "",
-        "Token that this command printed when it restored the first member. Pass it when restoring the other members, so that "
-        + "all members get identical data. It replaces --revision, --time, --history, --exact and --lease-ttl");
+        "Token that gives all members of --initial-cluster identical data and revisions. If there are several members, run the "
+        + "command once without it to get the token. It replaces --revision, --time, --history, --exact and --lease-ttl");
     private static readonly Flag<TimeSpan> s_leaseTtl = Flag.Text("lease-ttl", "1d",
         "TTL for restored leases whose original TTL is not in the backup")
         .Select(text => BackupRunCommand.ParseDays("lease-ttl", text));
@@ -57,6 +57,11 @@ internal static class BackupRestoreCommand
         RestorePlan plan = point is null
             ? RestorePointToken.Parse(flags.Get(s_point), catalog)
             : BackupRestore.Plan(catalog, point, flags.Get(s_exact), DateTimeOffset.UtcNow, leaseSeconds);
+        if (point is not null && plan.RaisedRevision > 0 && cluster.Members.Count > 1)
+        {
+            throw DemandPoint(context, point, plan);
+        }
+
         string data = flags.Get(s_dataDir);
         BackupRestore.Result result;
         using (var target = RestoreDirectories.Claim(data, flags.IsSet(RestoreFlags.WalDir) ? flags.Get(RestoreFlags.WalDir)
@@ -89,6 +94,30 @@ internal static class BackupRestoreCommand
 
     public static string DescribeRaise(long revision) => $"The current revision was raised to {revision}, and all before it is "
         + "marked as compacted: clients of the old cluster notice that, and read everything again.";
+
+    /// <summary>
+    /// The raised revision comes from the clock, so hosts that each chose their own would give one write different revisions.
+    /// Members of Go etcd would not even notice.
+    /// </summary>
+    private static CommandException DemandPoint(UtlContext context, RestorePoint point, RestorePlan plan)
+    {
+        List<string> notes = [.. point.Notes];
+        using var progress = new ConsoleProgress(line => UtlContext.Log.Info(line));
+        string token = BackupRestore.Pin(point, plan, notes, progress.Show);
+        string[] command =
+        [
+            "etcdutl", "backup", "restore", context.Arguments[0], "--point", token,
+            .. context.Flags.ToArguments(context.Flags.All.Except([s_point, .. s_inToken])),
+        ];
+        return CommandException.BadArguments(string.Join('\n',
+        [
+            "a cluster of several members needs --point, or each host would choose another revision. Nothing was written.",
+            .. notes,
+            $"To restore revision {plan.Revision}, run this command on all hosts, with this same token on each. Change only "
+                + "--name, --initial-advertise-peer-urls and the paths:",
+            $"  {ShellCommandText.Format(command)}",
+        ]));
+    }
 
     private static void CheckArguments(UtlContext context)
     {

@@ -32,11 +32,12 @@ internal static class RecoverCommand
     private static readonly Flag<string> s_dataDir = Flag.Text("data-dir", "",
         "New data directory that --apply creates. By default DIR-recovered, where DIR is whichever of the given data "
         + "directories has the newest data");
-
-    private static readonly string[] s_bump = ["--bump-revision=1000000000", "--mark-compacted"];
+    private static readonly Flag<bool> s_keepRevision = Flag.Boolean("keep-revision",
+        "Keep the revision and its history, so that watches continue. Use it only if you know that no write is lost: the "
+        + "directories are current, and not older copies, and are those of at least half of the voters");
 
     public static void Flags(FlagSet flags) => flags
-        .Add(ConnectionFlags.TlsFiles).Add(s_walDir, s_apply, s_newPeerUrls, s_skipPeerCheck, s_dataDir);
+        .Add(ConnectionFlags.TlsFiles).Add(s_walDir, s_apply, s_newPeerUrls, s_skipPeerCheck, s_dataDir, s_keepRevision);
 
     public static int Run(UtlContext context)
     {
@@ -94,10 +95,19 @@ internal static class RecoverCommand
 
         string? separate = LogOf(survivors.Best, context.Arguments, logs);
         string log = separate ?? $"{survivors.Best.Path}/member/wal";
-        RaisedStart? raised = QuorumRecovery.ChooseStart(survivors, log, DateTimeOffset.UtcNow);
+        bool keepsRevision = context.Flags.Get(s_keepRevision);
+        RaisedStart? raised = keepsRevision ? null : QuorumRecovery.ChooseStart(survivors, log, DateTimeOffset.UtcNow);
         QuorumRecovery.Apply(survivors.Best, log, output, peerUrls, raised);
-        Print(steps.Grow(hadSeparateLog: separate is not null, raised));
+        Print(steps.Grow(hadSeparateLog: separate is not null, DescribeRevision(raised, keepsRevision)));
         return ExitCodes.Success;
+    }
+
+    private static string DescribeRevision(RaisedStart? raised, bool keepsRevision)
+    {
+        string reason = keepsRevision ? "of --keep-revision" : "that would drop the keys of the v2 API";
+        return raised is not null ? BackupRestoreCommand.DescribeRaise(raised.Revision)
+            : $"The revision was not raised, because {reason}. If writes were lost, revisions will be reused, so restart all "
+                + "clients.";
     }
 
     private static TlsClient ReadTls(FlagSet flags)
@@ -153,14 +163,18 @@ internal static class RecoverCommand
         {
             faults.Add("No log can be used. If that cannot be corrected, restore the database, which lacks only the last writes; "
                 + "add the flags with the member's name and URL:");
-            faults.Add(RestoreCommand(path, ["snapshot", "restore", $"{path}/member/snap/db", "--skip-hash-check", .. s_bump]));
+            string database = $"{path}/member/snap/db";
+            faults.Add(RestoreCommand(path, ["snapshot", "restore", database, "--skip-hash-check",
+                $"--bump-revision={SnapshotBumpCommand.BumpFor(database, context.Timeout)}", "--mark-compacted"]));
         }
         else
         {
             faults.Add("No directory can be used. If that cannot be corrected, restore your continuous backup, which lacks only "
-                + "the last seconds, or else your newest snapshot; add the flags with the member's name and URL:");
+                + "the last seconds, or else your newest snapshot, with the BUMP that `etcdutl snapshot bump FILE` prints; "
+                + "add the flags with the member's name and URL:");
             faults.Add(RestoreCommand(context.Arguments[0], ["backup", "restore", "LOCATION"]));
-            faults.Add(RestoreCommand(context.Arguments[0], ["snapshot", "restore", "FILE", .. s_bump]));
+            faults.Add(RestoreCommand(context.Arguments[0],
+                ["snapshot", "restore", "FILE", "--bump-revision=BUMP", "--mark-compacted"]));
         }
 
         throw new CommandException(ExitCodes.Error, string.Join('\n', faults));
@@ -183,7 +197,7 @@ internal static class RecoverCommand
     private static void Advise(UtlContext context, SurvivingMembers survivors, IReadOnlyList<string> answering, string output)
     {
         IEnumerable<string> flags =
-            context.Flags.ToArguments([s_walDir, s_newPeerUrls, s_skipPeerCheck, .. ConnectionFlags.TlsFiles]);
+            context.Flags.ToArguments([s_walDir, s_newPeerUrls, s_skipPeerCheck, s_keepRevision, .. ConnectionFlags.TlsFiles]);
         Console.Out.WriteLine(answering.Count == 0 ? "\nNext:"
             : "\nAsk the running members with `etcdctl endpoint health`. Only if they have no quorum, stop them, "
                 + "and add their directories to:");

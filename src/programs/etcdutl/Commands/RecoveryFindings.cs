@@ -94,16 +94,12 @@ internal static class RecoveryFindings
         return survivors.IsChanging ? "the quorum is lost, since the members cannot count on either" : "the quorum is lost";
     }
 
+    /// <summary>Nothing in a directory shows that it is current, so no set of directories rules out a loss.</summary>
     private static string Loss(SurvivingMembers survivors)
     {
-        if (!survivors.MayHaveLost)
-        {
-            return "No acknowledged write is lost: each of them is on one of the members that are left.";
-        }
-
-        string absent = string.Join(", ", survivors.AbsentVoters.Select(survivors.NameOf).DefaultIfEmpty("other members"));
+        string absent = string.Join(", ", survivors.AbsentVoters.Select(survivors.NameOf));
         string revision = survivors.Best.DatabaseLoss is null ? $" (revision {survivors.Best.Revision} or a little later)" : "";
-        return $"Writes that were acknowledged after entry {survivors.Best.LastIndex}{revision} could be lost: "
-            + $"{absent} may have agreed on them without the members whose logs are here and intact.";
+        return $"Writes that were acknowledged after entry {survivors.Best.LastIndex}{revision} could be lost. There may be such "
+            + $"writes if a directory here is an old copy{(absent.Length > 0 ? $", or in the logs of {absent}" : "")}.";
     }
 }

@@ -3,7 +3,6 @@ using Quorate.Backup.Recovery;
 using Quorate.CommandLine;
 using Quorate.Protocol.Transport;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Recovering;
 using Quorate.Replication.Starting;
 
 namespace Quorate.Etcdutl.Commands;
@@ -63,21 +62,11 @@ internal sealed class RecoveryShellCommands(SurvivingMembers survivors, PeerUrlC
     }
 
     /// <summary>The steps after a new cluster of one member was made: start it, and add the others.</summary>
-    /// <param name="raised">Null if the new cluster has kept the revision.</param>
-    public List<string> Grow(bool hadSeparateLog, RaisedStart? raised)
+    /// <param name="revision">A sentence that says what has become of the revision.</param>
+    public List<string> Grow(bool hadSeparateLog, string revision)
     {
         ClusterMember first = addresses.Move(survivors.Best.LastKnown) with { IsLearner = false };
-        List<string> lines = ["", $"{output} is a cluster of one member now; the originals are unchanged."];
-        if (raised is not null)
-        {
-            lines.Add(BackupRestoreCommand.DescribeRaise(raised.Revision));
-        }
-        else if (survivors.MayHaveLost)
-        {
-            lines.Add("The revision was not raised, because that would drop the keys of the v2 API. Revisions may be reused, so "
-                + "restart all clients.");
-        }
-
+        List<string> lines = ["", $"{output} is a cluster of one member now; the originals are unchanged.", revision];
         if (hadSeparateLog)
         {
             lines.Add($"Start it without --wal-dir: the new log is in {output}/member/wal.");

@@ -42,14 +42,15 @@ internal sealed class ScratchFile : IDisposable
     /// directory (/var/tmp if that exists) or in the backup's folder, whichever has more room. The folder of an encrypted backup
     /// is never used, because the file is not encrypted.
     /// </summary>
+    /// <param name="store">Null if the file belongs to no backup.</param>
     /// <param name="size">The free space in bytes that the directory must have.</param>
     /// <exception cref="IOException">There is no place with that much room.</exception>
-    public static ScratchFile Create(IBackupStore store, long size)
+    public static ScratchFile Create(IBackupStore? store, long size)
     {
         string ofSystem = Directory.Exists(LargeTemporaryFiles) ? LargeTemporaryFiles : System.IO.Path.GetTempPath();
         string[] places = Environment.GetEnvironmentVariable("TMPDIR") is { Length: > 0 } chosen
             ? [chosen]
-            : [ofSystem, store.ScratchFolder ?? ""];
+            : [ofSystem, store?.ScratchFolder ?? ""];
         var failures = new List<string>();
         foreach ((string place, long room) in places.Where(Directory.Exists)
             .Select(place => (place, LocalFileSystem.Instance.FreeSpace(place))).OrderByDescending(place => place.Item2))

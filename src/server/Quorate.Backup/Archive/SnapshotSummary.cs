@@ -66,10 +66,11 @@ internal sealed record SnapshotSummary(long Revision, Sample Sample)
         long size = SizeOf(series, file);
         using var source = new HashCheckingStream(series.Open(file.Name), series.PathOf(file.Name));
         var part = new byte[1 << 20];
+        long copied = 0;
         while (source.ReadAtLeast(part, part.Length, throwOnEndOfStream: false) is > 0 and int count)
         {
             target.Write(part, 0, count);
-            progress($"reading {file.Name}", target.Position, size);
+            progress($"reading {file.Name}", copied += count, size);
         }
 
         target.Flush();

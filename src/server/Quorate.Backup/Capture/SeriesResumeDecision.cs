@@ -17,8 +17,8 @@ internal sealed record SeriesResumeDecision(Position? Position, string Reason = 
 
     /// <summary>
     /// A rise of the term by this much is taken as a sign of a restore, and so is such a rise of the revision if the end of the
-    /// series is compacted. A restore from a backup, or a recovery that may lose writes, raises both by at least a billion. A
-    /// cluster is very unlikely to advance half as far by itself.
+    /// series is compacted. A restore from a backup, or a recovery, raises both by at least a billion. A cluster is very
+    /// unlikely to advance half as far by itself.
     /// </summary>
     private const long RaisedByRestore = 500_000_000;
 

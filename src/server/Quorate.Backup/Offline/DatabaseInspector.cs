@@ -1,5 +1,6 @@
 using System.Text;
 using Google.Protobuf;
+using Quorate.Backup.Archive;
 using Quorate.Mvcc;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Leasing;
@@ -64,6 +65,20 @@ internal sealed class DatabaseInspector(string path, TimeSpan timeout)
         return new Status(hash, revision, live.Count, transaction.Size, version);
     }
 
+    /// <summary>
+    /// Returns the revision of the newest row, and that of the store, which is higher if a compaction has removed later rows. The
+    /// path "-" stands for standard input.
+    /// </summary>
+    /// <exception cref="BackupException">The file is missing or damaged.</exception>
+    public (long LastRow, long Current) ReadRevisions()
+    {
+        using ScratchFile? input = path == "-" ? ScratchFile.Create(store: null, size: 0) : null;
+        using BoltDatabase database = input is null ? Open() : OpenStandardInput(input);
+        using BoltReadTransaction transaction = database.BeginRead();
+        long lastRow = SnapshotSummary.LastRow(transaction);
+        return (lastRow, Math.Max(lastRow, SnapshotSummary.Compacted(transaction)));
+    }
+
     /// <summary>Returns the hash of the history up to a revision; 0 means the latest one (spec 07 §12.2).</summary>
     /// <exception cref="BackupException">The file is missing or damaged.</exception>
     /// <exception cref="EtcdException">The revision is compacted, or in the future.</exception>
@@ -119,6 +134,13 @@ internal sealed class DatabaseInspector(string path, TimeSpan timeout)
         }
 
         return Explain(() => BoltDatabase.Open(new CopyOnOpenFileSystem(timeout), path, new BoltOptions { ReadOnly = true }));
+    }
+
+    private static BoltDatabase OpenStandardInput(ScratchFile copy)
+    {
+        using Stream input = Console.OpenStandardInput();
+        input.CopyTo(copy.Stream);
+        return Explain(() => BoltDatabase.Open(copy.Files, copy.Path, new BoltOptions { ReadOnly = true }));
     }
 
     /// <summary>

@@ -34,14 +34,14 @@ internal static class QuorumRecovery
     }
 
     /// <summary>
-    /// Returns where the new cluster must begin, so that it repeats no revision or term; null if it continues the old one,
-    /// because no write can be lost. It is also null if there are keys of the v2 API: only the old log keeps them for etcd.
+    /// Returns where the new cluster must begin, so that it repeats no revision or term. Even the directories of all
+    /// voters may be old copies. It is null if there are keys of the v2 API: only the old log keeps them for etcd.
     /// </summary>
     /// <param name="log">The WAL directory of the most complete member.</param>
     public static RaisedStart? ChooseStart(SurvivingMembers survivors, string log, DateTimeOffset now)
     {
         DirectoryReport best = survivors.Best;
-        if (!survivors.MayHaveLost || best is { HasOldKeys: true, HasIgnoredOldKeys: false })
+        if (best is { HasOldKeys: true, HasIgnoredOldKeys: false })
         {
             return null;
         }
@@ -55,7 +55,7 @@ internal static class QuorumRecovery
 
     /// <summary>Copies a member's files to a new data directory, and makes it the only member. The originals stay.</summary>
     /// <param name="log">The member's WAL directory.</param>
-    /// <param name="raised">The result of <see cref="ChooseStart"/>.</param>
+    /// <param name="raised">The result of <see cref="ChooseStart"/>, or null to keep the revision.</param>
     public static void Apply(DirectoryReport best, string log, string output, IReadOnlyList<string> peerUrls, RaisedStart? raised)
     {
         using var target = RestoreDirectories.Claim(output, wal: null);

@@ -6,7 +6,7 @@ namespace Quorate.Backup.Recovery;
 
 /// <summary>
 /// The members of one cluster whose data directories are available after a failure. It determines which directory is the most
-/// complete, whether they still form a quorum, and whether writes may have been lost.
+/// complete, and whether they still form a quorum.
 /// </summary>
 internal sealed class SurvivingMembers
 {
@@ -76,23 +76,12 @@ internal sealed class SurvivingMembers
     public bool HasQuorum => Memberships.Select(VotersOf).All(voters => CountPresent(voters) >= QuorumOf(voters));
 
     /// <summary>
-    /// Whether acknowledged writes may be missing from these directories. Each acknowledged entry is stored on a quorum. If the
-    /// voters without an intact log here are fewer than a quorum, at least one directory here has the entry. That must hold under
-    /// every membership that may have been in force.
-    /// </summary>
-    public bool MayHaveLost =>
-        Electorates.Any(voters => voters.Count == 0 || voters.Count(LacksLog) >= QuorumOf(voters));
-
-    /// <summary>
     /// The ids of the voters without an intact log among these directories. They may hold entries that are missing here.
     /// </summary>
-    public IEnumerable<ulong> AbsentVoters => Electorates.SelectMany(voters => voters).Distinct().Where(LacksLog);
+    public IEnumerable<ulong> AbsentVoters => Memberships.SelectMany(VotersOf).Distinct().Where(LacksLog);
 
     private IEnumerable<DirectoryReport> WithWholeLog =>
         Reports.Where(report => report is { Damage: null, IsFenced: false } && !WasWiped(report));
-
-    private IEnumerable<IReadOnlyList<ulong>> Electorates =>
-        Memberships.Select(VotersOf).Append(Candidate.Memberships.FormerVoters).OfType<IReadOnlyList<ulong>>();
 
     public static IReadOnlyList<ulong> VotersOf(ClusterView view) => view.ToConfState().Voters;
 

@@ -43,6 +43,14 @@ internal static class BackupRestore
         };
     }
 
+    /// <summary>
+    /// Returns the token of a plan without writing anything. It reads the base snapshot, so that the token names an intact one.
+    /// </summary>
+    /// <param name="notes">Receives a line for each damaged snapshot that is skipped.</param>
+    /// <exception cref="DamagedBackupException">No base snapshot can be read.</exception>
+    public static string Pin(RestorePoint point, RestorePlan plan, List<string> notes, ProgressCallback progress) =>
+        TokenOf(plan, BaseSnapshotPicker.Copy(point, null, Stream.Null, notes, progress), point.History);
+
     /// <summary>Writes the files of a member into the target's staging directory, and then moves them into place.</summary>
     /// <exception cref="BackupException">The plan needs files that have expired.</exception>
     /// <exception cref="DamagedBackupException">No base snapshot or not all changes can be read.</exception>
@@ -100,10 +108,12 @@ internal static class BackupRestore
         RestoredTerm.Write(target.WalDirectory, plan.Term);
         target.Complete();
         progress("");
-        string token =
-            RestorePointToken.Of(new RestorePlan(plan) { BaseRevision = start.Revision, BaseSegment = start.Number }, series);
-        return new Result(start.Revision, time, token, notes, metadata.AreAccountsUncertain, metadata.GuessedLeases);
+        return new Result(start.Revision, time, TokenOf(plan, start, series), notes, metadata.AreAccountsUncertain,
+            metadata.GuessedLeases);
     }
+
+    private static string TokenOf(RestorePlan plan, BaseSnapshotName start, BackupSeries series) =>
+        RestorePointToken.Of(new RestorePlan(plan) { BaseRevision = start.Revision, BaseSegment = start.Number }, series);
 
     private static long RevisionAbove(BackupSeries series, DateTimeOffset now) =>
         RaisedRevision.Above(series.End, DateTimeOffset.FromUnixTimeMilliseconds(series.Segments.LastOrDefault().To), now);

@@ -79,7 +79,7 @@ internal sealed record DirectoryReport
     /// <summary>Why the database cannot be used, so that the report comes from the log alone; otherwise null.</summary>
     internal string? DatabaseLoss { get; init; }
 
-    internal PossibleMemberships Memberships { get; private init; } = new([], null);
+    internal PossibleMemberships Memberships { get; private init; } = new([]);
 
     /// <summary>The file that the database was read from.</summary>
     internal string DatabasePath { get; private init; } = "";

@@ -11,19 +11,8 @@ namespace Quorate.Replication.Starting;
 /// The membership at the commit index, followed by the membership after each later change, each with its index. The last one also
 /// has the names and client URLs that members have published in entries which are not in the database yet.
 /// </param>
-/// <param name="FormerVoters">
-/// The voters before the last committed entry, if that entry is a membership change and not one of the cluster's initial entries;
-/// otherwise null. A leader counts majorities of these until it has applied the change.
-/// </param>
-internal sealed record PossibleMemberships(IReadOnlyList<(ulong Index, ClusterView View)> Views,
-    IReadOnlyList<ulong>? FormerVoters)
+internal sealed record PossibleMemberships(IReadOnlyList<(ulong Index, ClusterView View)> Views)
 {
-    /// <summary>
-    /// The term of the initial entries of a new cluster. They are written at the first start, and elected leaders have higher
-    /// terms.
-    /// </summary>
-    private const ulong FoundingTerm = 1;
-
     /// <param name="cluster">
     /// The membership at the index <paramref name="applied"/>. This method applies all later changes to it.
     /// </param>
@@ -40,10 +29,7 @@ internal sealed record PossibleMemberships(IReadOnlyList<(ulong Index, ClusterVi
             views[^1] = (views[^1].Index, cluster.View);
         }
 
-        IEnumerable<Entry> last = entries.Where(entry => entry.Index == commit && entry.Type == EntryType.ConfChange
-            && entry.Term > FoundingTerm);
-        return new PossibleMemberships(views,
-            last.Select(entry => VotersBefore(RaftWire.DecodeConfChange(entry.Data), views[0].View)).FirstOrDefault());
+        return new PossibleMemberships(views);
     }
 
     /// <summary>
@@ -70,16 +56,5 @@ internal sealed record PossibleMemberships(IReadOnlyList<(ulong Index, ClusterVi
 
         cluster.Apply(change, member, isPromotion);
         return true;
-    }
-
-    private static IReadOnlyList<ulong> VotersBefore(ConfChange change, ClusterView after)
-    {
-        IReadOnlyList<ulong> voters = after.ToConfState().Voters;
-        return change.Type switch
-        {
-            ConfChangeType.RemoveNode => [.. voters.Union([change.NodeId])],
-            ConfChangeType.AddNode => [.. voters.Except([change.NodeId])],
-            _ => voters,
-        };
     }
 }

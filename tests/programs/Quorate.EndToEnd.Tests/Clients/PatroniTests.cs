@@ -56,7 +56,8 @@ public sealed class PatroniTests
     private static async Task RestoreAsync(TestCluster cluster, ManualShell shell)
     {
         await shell.RunAsync(ManualShell.Block("backups.md", "Take a snapshot"));
-        string restore = ManualShell.Block("restore.md", "From a snapshot", "package");
+        string[] blocks = ManualShell.Blocks("restore.md", "From a snapshot", "package");
+        string restore = await shell.RunAsync(blocks[0]) + blocks[1];
         await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
         foreach (ClusterMember member in cluster.Members)
         {

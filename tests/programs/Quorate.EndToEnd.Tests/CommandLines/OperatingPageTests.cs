@@ -113,7 +113,7 @@ public sealed partial class OperatingPageTests : IDisposable
         }
 
         string output = await TypeAsync(blocks[2]);
-        Assert.Contains("No acknowledged write is lost", output, StringComparison.Ordinal);
+        Assert.Contains("The revision was not raised", output, StringComparison.Ordinal);
         await using var printed = new PrintedCommands(_folder, string.Join('\n', _exports));
         await printed.RunAsync(output);
         await PrintedCommands.AssertVotersAsync(_newHosts[1..], "k", "last");

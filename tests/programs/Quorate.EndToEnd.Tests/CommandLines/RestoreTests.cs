@@ -137,6 +137,9 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
     [InlineData("head -c 8224 s.db | $0 snapshot restore -", 1, "expected sha256")]
     [InlineData("gzip s.db; $0 snapshot restore s.db.gz", 1, "compressed with gzip; unpack it first")]
     [InlineData("gzip < s.db | $0 snapshot restore - --skip-hash-check", 1, "unpack it first")]
+    [InlineData("$0 snapshot restore s.db --mark-compacted --bump-revision $(cat s.db | $0 snapshot bump -)", 0, "bumping")]
+    [InlineData("head -c 8192 s.db | $0 snapshot bump -", 1, "truncated")]
+    [InlineData("$0 snapshot bump - < /dev/null", 1, "truncated")]
     [InlineData("cat s.db | $0 snapshot status /dev/stdin", 1, "needs a regular file")]
     public async Task Etcdutl_restores_a_complete_snapshot_from_a_pipe(string command, int code, string message)
     {
@@ -187,6 +190,27 @@ public sealed class RestoreTests(OneMember member) : IClassFixture<OneMember>
         await Eventually.HoldsAsync(async () => (await backup.ListAsync()).Count == 2, () => backup.Output);
         Assert.Equal(0, await backup.Program.StopAsync());
         Assert.Single(Directory.GetFiles($"{folder}/history-0001", "base-*.db*"));
+    }
+
+    [Fact]
+    [LinuxOnly]
+    public async Task A_backup_is_restored_for_several_members_only_with_the_printed_command_which_gives_all_one_revision()
+    {
+        string folder = member.DataDirectory + " for two", data = $"{folder}.m1";
+        await using var backup = new RunningBackup(folder, $"--endpoints={member.Ctl.Endpoints}");
+        backup.Start();
+        await backup.SaysAsync("saved base snapshot");
+        Assert.Equal(0, await backup.Program!.StopAsync());
+
+        Command refused = await backup.RunAsync("restore", "--lease-ttl=2d", $"--data-dir={data}", "--name=m1",
+            "--initial-advertise-peer-urls=http://127.0.0.1:1", "--initial-cluster=m1=http://127.0.0.1:1,m2=http://127.0.0.1:2");
+
+        Assert.Equal((128, false), (refused.ExitCode, Path.Exists(data)));
+        string first = refused.Error.TrimEnd().Split('\n')[^1];
+        string second = $"{first} --name=m2 --initial-advertise-peer-urls=http://127.0.0.1:2 --data-dir='{folder}.m2'";
+        await Command.OutputAsync("bash", ["-ec", $"{first}\n{second}"], environment: PrintedCommands.Variables());
+        string report = await Command.OutputAsync(Programs.Etcdutl, ["recover", data, $"{folder}.m2"]);
+        Assert.Matches(@"database at revision (\d{10,})\n.*database at revision \1\n(?s).*there is a quorum", report);
     }
 
     private static Task<Command> RestoreAsync(string snapshot, string data, params string[] options) =>

@@ -50,7 +50,7 @@ public sealed class PackageLifeCycleTests : IAsyncLifetime
         _members.Remove(fifth);
         await CheckAsync("shrunk");
 
-        string restore = ManualShell.Block("restore.md", "From a snapshot", "package");
+        string restore = string.Join('\n', ManualShell.Blocks("restore.md", "From a snapshot", "package"));
         string swap = ManualShell.Block("restore.md", "2. Swap the data directories", "package");
         await second.ShellAsync($"etcdctl get shrunk; etcdctl snapshot save backup.db; etcdctl put mistake ''\n{restore}");
         await Task.WhenAll(_members.Select(member => member.ShellAsync(swap)));

@@ -57,7 +57,7 @@ public sealed class LostQuorumTests
 
         Command one = await RecoverAsync(paths[0]);
         Assert.Contains("1 is here: the quorum is lost.", one.Output, StringComparison.Ordinal);
-        Assert.Contains($"{members[1].Name}, {members[2].Name} may have agreed on them",
+        Assert.Contains($"in the logs of {members[1].Name}, {members[2].Name}.",
             one.Output.Replace($"{members[2].Name}, {members[1].Name}",
             $"{members[1].Name}, {members[2].Name}", StringComparison.Ordinal), StringComparison.Ordinal);
         Command applied = await RecoverAsync(paths[0], "--apply", "--data-dir", output);
@@ -99,10 +99,12 @@ public sealed class LostQuorumTests
         Assert.Equal(next < 7 ? 1 : 0, later.ExitCode);
         Assert.Contains(next < 7 ? "one minor version at a time" : "etcd 3.7 starts", later.Output, StringComparison.Ordinal);
 
-        // A two-member cluster needs both members for a quorum, so each data directory has every acknowledged write.
-        Command applied = await RecoverAsync(path, "--apply", "--data-dir", path + ".new");
-        Assert.Contains("No acknowledged write is lost", applied.Output, StringComparison.Ordinal);
+        Command raised = await RecoverAsync(path, "--apply", "--data-dir", path + ".new");
+        Assert.Contains("The current revision was raised", raised.Output, StringComparison.Ordinal);
         await CheckAsync(go.Etcd, members[0], path + ".new");
+        Command kept = await RecoverAsync(path, "--apply", "--keep-revision", "--data-dir", path + ".kept");
+        Assert.Contains("The revision was not raised", kept.Output, StringComparison.Ordinal);
+        await CheckAsync(go.Etcd, members[0], path + ".kept");
     }
 
     /// <summary>
@@ -132,7 +134,7 @@ public sealed class LostQuorumTests
         string path = voter.DataDirectory;
         File.Delete($"{path}/member/snap/db");
         Command rebuilt = await RecoverAsync(path, "--apply", "--data-dir", path + ".rebuilt");
-        Assert.Contains("No acknowledged write is lost", rebuilt.Output, StringComparison.Ordinal);
+        Assert.Contains("The current revision was raised", rebuilt.Output, StringComparison.Ordinal);
         await CheckAsync(Programs.Etcd, voter, path + ".rebuilt");
 
         Array.ForEach(Directory.GetFiles($"{path}/member/wal"), File.Delete);

@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json.Nodes;
 using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Safety;
@@ -7,6 +8,9 @@ namespace Quorate.EndToEnd.Tests.Safety;
 public sealed class RecoveryTests : IAsyncDisposable
 {
     private const int Stop = 19;
+
+    /// <summary>Less than any revision that comes from the clock, and more than a bump of a billion.</summary>
+    private const long RaisedRevision = 2_000_000_000;
 
     private readonly string _folder = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;
     private readonly PrintedCommands _printed;
@@ -73,9 +77,9 @@ public sealed class RecoveryTests : IAsyncDisposable
     /// committed.
     /// </summary>
     [Theory]
-    [InlineData(3, "could be lost")]
-    [InlineData(2, "No acknowledged write is lost")]
-    public async Task Etcdutl_recover_does_not_assume_that_an_uncommitted_member_removal_took_effect(int count, string claim)
+    [InlineData(3)]
+    [InlineData(2)]
+    public async Task Etcdutl_recover_does_not_assume_that_an_uncommitted_member_removal_took_effect(int count)
     {
         // The test pauses all followers. A long election timeout keeps the leader from stepping down before it receives the
         // MemberRemove request.
@@ -97,7 +101,7 @@ public sealed class RecoveryTests : IAsyncDisposable
 
         output = await RecoverAsync(leader.DataDirectory);
         Assert.Contains("the quorum is lost", output, StringComparison.Ordinal);
-        Assert.Contains(claim, output, StringComparison.Ordinal);
+        Assert.Contains(others[0].Name, output.Split("in the logs of ")[1].Split('.')[0], StringComparison.Ordinal);
         await _printed.RunAsync(output);
         await PrintedCommands.AssertVotersAsync([leader.Host, .. others[1..].Select(member => member.Host)], "k", "kept");
     }
@@ -137,6 +141,36 @@ public sealed class RecoveryTests : IAsyncDisposable
         Directory.Move($"{member.DataDirectory}-recovered", member.DataDirectory);
         member.Restart();
         await Ctl.To(member).UntilAsync(found => found == "k\nkept\n", "get", "k");
+        Assert.InRange(await RevisionAsync(member), RaisedRevision, long.MaxValue);
+    }
+
+    /// <summary>The cluster goes on after the copies were made, so clients have seen revisions that neither has.</summary>
+    [Fact]
+    public async Task Going_back_to_an_old_disk_image_and_then_to_an_old_snapshot_never_lowers_the_revision()
+    {
+        ClusterMember[] members = await StartAsync(2);
+        ClusterMember member = members[0];
+        await Ctl.To(member).UntilAsync(_ => true, "snapshot", "save", $"{_folder}/backup.db");
+        await member.KillAsync();
+        await Command.OutputAsync("cp", ["-a", member.DataDirectory, $"{_folder}/image"]);
+        member.Restart();
+        await Ctl.To(member).UntilAsync(_ => true, "put", "k", "later");
+        long seen = await RevisionAsync(member);
+
+        await KillAllAsync();
+        member.Wipe();
+        string output = await RecoverAsync($"{_folder}/image", "--apply", $"--data-dir={member.DataDirectory}");
+        Assert.Contains("could be lost", output, StringComparison.Ordinal);
+        member.Restart();
+        long recovered = await RevisionAsync(member);
+        Assert.InRange(recovered, seen + 1, long.MaxValue);
+
+        await member.KillAsync();
+        var shell = new ManualShell(_cluster!, _folder);
+        await shell.RunAsync(string.Join('\n', ManualShell.Blocks("restore.md", "From a snapshot", "package")));
+        shell.PutInPlace("restored", member);
+        member.Restart();
+        Assert.InRange(await RevisionAsync(member), recovered + 1, long.MaxValue);
     }
 
     /// <summary>The removed member refuses to start with --force-new-cluster and suggests etcdutl recover instead.</summary>
@@ -198,6 +232,9 @@ public sealed class RecoveryTests : IAsyncDisposable
 
     private static Task<string> RecoverAsync(params string[] words) =>
         Command.OutputAsync(Programs.Etcdutl, ["recover", .. words]);
+
+    private static async Task<long> RevisionAsync(ClusterMember member) => JsonNode.Parse(
+        await Ctl.To(member).UntilAsync(_ => true, "get", "k", "--write-out=json"))!["header"]!["revision"]!.GetValue<long>();
 
     /// <summary>Flips a bit in the WAL record that contains the given text.</summary>
     private static async Task DamageAsync(ClusterMember member, string text)

@@ -107,8 +107,8 @@ public sealed class KubernetesDrillTests : IDisposable
         await shell.RunAsync(ManualShell.Block("backups.md", "Verify a backup"));
         string restore = ManualShell.Block("restore.md", "From a continuous backup");
         string For(ClusterMember member) => $"{restore} {ManualShell.RestoreFlags(member)} --data-dir {member.Name}-latest.etcd";
-        string point = Regex.Match(await shell.RunAsync(For(cluster.Members[0])), @"--point \S+").Value;
-        await Task.WhenAll(cluster.Members.Skip(1).Select(member => shell.RunAsync($"{For(member)} {point}")));
+        string point = Regex.Match(await shell.RunAsync($"! {For(cluster.Members[0])} 2>&1"), @"--point history\S+").Value;
+        await Task.WhenAll(cluster.Members.Select(member => shell.RunAsync($"{For(member)} {point}")));
         await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
         cluster.Members.ForEach(member => shell.PutInPlace($"{member.Name}-latest.etcd", member));
         cluster.Members.ForEach(member => member.Restart());

@@ -1,0 +1,34 @@
+using Quorate.Backup.Offline;
+using Quorate.Backup.Restore;
+using Quorate.CommandLine;
+using Quorate.Tools;
+
+namespace Quorate.Etcdutl.Commands;
+
+/// <summary>
+/// The command "snapshot bump": prints the --bump-revision with which a restore of a snapshot starts where "backup restore" and
+/// "recover" would. No fixed number does, because the cluster may have been recovered since the snapshot. The restore cannot
+/// choose it either: its result must be the same on all hosts, also on those that restore with etcd's tools.
+/// </summary>
+internal static class SnapshotBumpCommand
+{
+    public static int Run(UtlContext context)
+    {
+        if (context.Arguments.Count != 1)
+        {
+            throw CommandException.BadArguments("snapshot bump requires exactly one argument");
+        }
+
+        Console.Out.WriteLine(BumpFor(context.Arguments[0], context.Timeout));
+        return ExitCodes.Success;
+    }
+
+    /// <param name="path">A snapshot or a member's database; "-" for standard input.</param>
+    public static long BumpFor(string path, TimeSpan timeout)
+    {
+        // A pipe has no time of its own, and is taken to be a moment old.
+        DateTime written = path == "-" ? DateTime.UtcNow.AddSeconds(-1) : File.GetLastWriteTimeUtc(path);
+        (long lastRow, long current) = new DatabaseInspector(path, timeout).ReadRevisions();
+        return RaisedRevision.Above(current, written, DateTimeOffset.UtcNow) - lastRow;
+    }
+}
