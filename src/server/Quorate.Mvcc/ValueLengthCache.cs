@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
 
@@ -17,11 +18,14 @@ internal sealed class ValueLengthCache(Keyspace keyspace, int capacity)
     private const int LengthBits = 21;
 
     /// <summary>
-    /// The cached rows in ascending order. Each number packs, from the highest bits down, the main revision minus
-    /// <see cref="_base"/>, the sub-revision, and the length of the value.
+    /// The cached rows in the order of their revisions. Each number packs, from the highest bits down, the lower half of the main
+    /// revision, the sub-revision, and the length of the value.
     /// </summary>
     private readonly List<ulong> _rows = new(capacity);
-    private readonly long _base = Math.Max(0, keyspace.Revision - int.MaxValue);
+
+    /// <summary>For each upper half of a main revision, the part of <see cref="_rows"/> that has it.</summary>
+    private readonly Dictionary<long, (int Start, int End)> _parts = [];
+
     private readonly long _last = keyspace.Revision;
     private long _next;
 
@@ -47,7 +51,7 @@ internal sealed class ValueLengthCache(Keyspace keyspace, int capacity)
             return false;
         }
 
-        long current = Math.Max(_next, _base);
+        long current = _next;
         long bytes = 0;
         _next = long.MaxValue;
         BackendView view = keyspace.BeginRead().Rows;
@@ -67,7 +71,7 @@ internal sealed class ValueLengthCache(Keyspace keyspace, int capacity)
                 (current, bytes) = (main, bytes + row.Length);
                 if (!isTombstone && row.Length >> LengthBits == 0)
                 {
-                    _rows.Add(Pack(main, sub) | (uint)RowCodec.Decode(row).Value.Length);
+                    Add(main, sub, RowCodec.Decode(row).Value.Length);
                 }
 
                 return _rows.Count < capacity;
@@ -82,16 +86,23 @@ internal sealed class ValueLengthCache(Keyspace keyspace, int capacity)
 
     public int? Find(Revision revision)
     {
-        if (revision.Main < _base || revision.Main > _last || revision.Sub >> SubBits != 0)
+        if (revision.Sub >> SubBits != 0 || !_parts.TryGetValue(revision.Main >> 32, out (int Start, int End) part))
         {
             return null;
         }
 
         ulong wanted = Pack(revision.Main, revision.Sub);
-        int found = _rows.BinarySearch(wanted);
+        int found = _rows.BinarySearch(part.Start, part.End - part.Start, wanted, null);
         int index = found < 0 ? ~found : found;
-        return index < _rows.Count && (_rows[index] - wanted) >> LengthBits == 0 ? (int)(_rows[index] - wanted) : null;
+        return index < part.End && (_rows[index] - wanted) >> LengthBits == 0 ? (int)(_rows[index] - wanted) : null;
     }
 
-    private ulong Pack(long main, long sub) => (ulong)(((main - _base) << SubBits) | sub) << LengthBits;
+    private static ulong Pack(long main, long sub) => (((ulong)(uint)main << SubBits) | (ulong)sub) << LengthBits;
+
+    private void Add(long main, long sub, int length)
+    {
+        ref (int Start, int End) part = ref CollectionsMarshal.GetValueRefOrAddDefault(_parts, main >> 32, out bool exists);
+        part = (exists ? part.Start : _rows.Count, _rows.Count + 1);
+        _rows.Add(Pack(main, sub) | (uint)length);
+    }
 }

@@ -79,7 +79,7 @@ internal sealed class IndexLoader(StoredIndexReader? stored = null) : IDisposabl
             ISortedKeyReader newest = order < 0 ? _earlier : _rows;
             (long created, long version, long? lease) = newest.Read(revisions);
             ReadOnlySpan<Revision> kept = Revision.KeptOf(CollectionsMarshal.AsSpan(revisions), Compacted);
-            if (PackedRunBuilder.CanPack(kept, created, version))
+            if (PackedRunBuilder.CanPack(kept, version))
             {
                 packed.Add(newest.Key, kept, created, version);
             }

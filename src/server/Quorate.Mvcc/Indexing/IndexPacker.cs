@@ -282,7 +282,7 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
 
     private bool CanPack(KeyHistory history, bool isThorough) =>
         history.Count - history.FirstKept(Compacted) <= (isThorough ? _kept.Length : 1)
-        && PackedRunBuilder.CanPack(KeptOf(history), history.Created, history.Version);
+        && PackedRunBuilder.CanPack(KeptOf(history), history.Version);
 
     /// <summary>
     /// Returns the revisions of a history that the last compaction keeps. The result is valid until the next call.

@@ -156,7 +156,7 @@ internal sealed class KeyIndex
     /// <summary>Deletes a live key that the writer has found during this change.</summary>
     public void Delete(in FoundKey key, Revision tombstone)
     {
-        if (key.Place is not (PackedKeyRun run, int index) || !PackedRevision.Fits(tombstone))
+        if (key.Place is not (PackedKeyRun run, int index) || !run.CanHold(tombstone))
         {
             Add(key.Place.Holder as KeyHistory ?? GetOrAdd(key.Key), tombstone, 0, 0);
             return;

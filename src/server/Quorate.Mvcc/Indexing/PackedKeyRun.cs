@@ -1,3 +1,5 @@
+using static System.Runtime.InteropServices.CollectionsMarshal;
+
 namespace Quorate.Mvcc.Indexing;
 
 /// <summary>
@@ -22,63 +24,41 @@ internal sealed class PackedKeyRun
     /// </summary>
     private const int DeletionSize = sizeof(ulong) + sizeof(short);
 
-    private readonly long _lowest;
-    private readonly uint[] _mains;
+    private readonly MainRevisionArray _mains;
     private readonly ushort[]? _subs;
-    private readonly uint[]? _created;
+
+    /// <summary>It shares the arrays of <see cref="_mains"/> if <see cref="_versions"/> is null.</summary>
+    private readonly MainRevisionArray _created;
+
+    /// <summary>Null if each key was created by its last put.</summary>
     private readonly uint[]? _versions;
-    private readonly ulong[] _earlier;
+
+    private readonly MainRevisionArray _earlierMains;
+    private readonly int[] _earlierSubs;
     private readonly ushort[]? _earlierEnds;
-    private ulong[]? _tombstones;
+    private RunTombstones? _tombstones;
     private KeyHistory?[]? _histories;
     private DeletedKeySet? _deleted;
 
-    /// <param name="revisions">
-    /// The last put, create revision and version of each key. <paramref name="lowest"/> is subtracted from the main revisions and
-    /// create revisions, so that they fit into 32 bits.
-    /// </param>
-    /// <param name="earlier">
-    /// The revisions before each key's last put, key by key, as <see cref="PackedRevision"/> encodes them.
-    /// </param>
-    /// <param name="earlierEnds">The exclusive end of each key's part of <paramref name="earlier"/>.</param>
-    public PackedKeyRun(SortedKeys keys, long lowest, ReadOnlySpan<(uint Main, ushort Sub, uint Created, uint Version)> revisions,
-        ReadOnlySpan<ulong> earlier, ReadOnlySpan<ushort> earlierEnds)
+    public PackedKeyRun(SortedKeys keys, RunRevisions revisions)
     {
-        (_earlier, _earlierEnds) = (earlier.ToArray(), earlier.IsEmpty ? null : earlierEnds.ToArray());
         Keys = keys;
         First = keys[0];
-        _lowest = lowest;
-        _mains = new uint[revisions.Length];
-        for (int index = 0; index < revisions.Length; index++)
+        _mains = new MainRevisionArray(AsSpan(revisions.Mains));
+        _subs = AsSpan(revisions.Subs).ContainsAnyExcept((ushort)0) ? [.. revisions.Subs] : null;
+        bool hasUpdatedKey = AsSpan(revisions.Versions).ContainsAnyExcept(1u)
+            || !AsSpan(revisions.Created).SequenceEqual(AsSpan(revisions.Mains));
+        _created = hasUpdatedKey ? new MainRevisionArray(AsSpan(revisions.Created)) : _mains;
+        _versions = hasUpdatedKey ? [.. revisions.Versions] : null;
+        _earlierMains = new MainRevisionArray(AsSpan(revisions.EarlierMains));
+        _earlierSubs = [.. revisions.EarlierSubs];
+        _earlierEnds = _earlierSubs.Length > 0 ? [.. revisions.EarlierEnds] : null;
+        for (int index = 0; _earlierEnds is not null && index < Count; index++)
         {
-            (uint main, ushort sub, uint created, uint version) = revisions[index];
-            _mains[index] = main;
-            if (sub != 0)
+            if (EarlierCountAt(index) > 0)
             {
-                (_subs ??= new ushort[revisions.Length])[index] = sub;
-            }
-
-            if (created != main || version != 1)
-            {
-                if (_versions is null)
-                {
-                    // This is the first key that needs the two arrays. All keys before it have the version 1, and were created by
-                    // their last put, so their create revisions equal their main revisions.
-                    _created = _mains.ToArray();
-                    _versions = new uint[revisions.Length];
-                    _versions.AsSpan(0, index).Fill(1);
-                }
-            }
-
-            if (_versions is not null)
-            {
-                _created![index] = created;
-                _versions[index] = version;
-            }
-
-            if (EarlierAt(index) is [_, .. var later])
-            {
-                CompactableAt = Math.Min(CompactableAt, later.IsEmpty ? lowest + main : PackedRevision.Decode(later[0]).Main);
+                // A key's second revision makes its first one obsolete.
+                CompactableAt = Math.Min(CompactableAt, RevisionAt(index, 1)!.Value.Main);
             }
         }
     }
@@ -110,36 +90,42 @@ internal sealed class PackedKeyRun
     public long CompactableAt { get; private set; } = long.MaxValue;
 
     /// <summary>The memory of the run in bytes, without its histories. It includes room for deleting all its keys.</summary>
-    public long Size => BaseSize + First.Length + Keys.MemorySize + (Count * (sizeof(uint) + DeletionSize)) + (Count / 8)
+    public long Size => BaseSize + First.Length + Keys.MemorySize + _mains.Bytes + (Count * DeletionSize) + (Count / 8)
         + (sizeof(ushort) * ((_subs?.Length ?? 0) + (_earlierEnds?.Length ?? 0)))
-        + (sizeof(ulong) * ((_versions?.Length ?? 0) + _earlier.Length + (_histories?.Length ?? 0)));
+        + (_versions is null ? 0 : _created.Bytes + (sizeof(uint) * Count))
+        + _earlierMains.Bytes + (sizeof(int) * _earlierSubs.Length) + (sizeof(ulong) * (_histories?.Length ?? 0));
 
     /// <summary>
     /// The total length of the keys plus the size of the earlier revisions, in bytes. This is the figure that
     /// <see cref="PackedRunBuilder.MaxBytes"/> limits.
     /// </summary>
-    public long UnpackedBytes => Keys.TotalLength + (_earlier.Length * sizeof(ulong));
+    public long UnpackedBytes => Keys.TotalLength + (_earlierSubs.Length * sizeof(ulong));
 
     /// <summary>The histories that are not also in the tree. Only the writer may read them.</summary>
     public IEnumerable<KeyHistory> OwnHistories => (_histories ?? []).Where(history => history is { IsInTree: false })!;
 
-    public Revision PutAt(int index) => new(_lowest + _mains[index], _subs?[index] ?? 0, false);
+    public Revision PutAt(int index) => new(_mains[index], _subs?[index] ?? 0, false);
 
-    public long CreatedAt(int index) => _lowest + (_created ?? _mains)[index];
+    public long CreatedAt(int index) => _created[index];
 
     public long VersionAt(int index) => _versions?[index] ?? 1;
 
-    public ReadOnlySpan<ulong> EarlierAt(int index) =>
-        _earlierEnds is null ? default : _earlier.AsSpan()[(index == 0 ? 0 : _earlierEnds[index - 1]).._earlierEnds[index]];
+    public Revision? TombstoneAt(int index) => Volatile.Read(ref _tombstones)?[index];
 
-    public Revision? TombstoneAt(int index) =>
-        Volatile.Read(ref _tombstones) is { } all && Volatile.Read(ref all[index]) is not 0 and ulong bits
-            ? PackedRevision.Decode(bits) : null;
+    /// <summary>Returns how many packed revisions precede a key's last put.</summary>
+    public int EarlierCountAt(int index) => _earlierEnds is null ? 0 : _earlierEnds[index] - EarlierStartAt(index);
+
+    /// <summary>Returns one of the revisions that precede a key's last put, counted from the oldest.</summary>
+    public Revision EarlierAt(int index, int position)
+    {
+        int place = EarlierStartAt(index) + position, sub = _earlierSubs[place];
+        return new Revision(_earlierMains[place], sub < 0 ? ~sub : sub, IsTombstone: sub < 0);
+    }
 
     /// <summary>Returns one of a key's packed revisions, counted from the oldest; null beyond the newest.</summary>
-    public Revision? RevisionAt(int index, int position) => (position - EarlierAt(index).Length) switch
+    public Revision? RevisionAt(int index, int position) => (position - EarlierCountAt(index)) switch
     {
-        < 0 => PackedRevision.Decode(EarlierAt(index)[position]),
+        < 0 => EarlierAt(index, position),
         0 => PutAt(index),
         1 => TombstoneAt(index),
         _ => null,
@@ -151,30 +137,21 @@ internal sealed class PackedKeyRun
         revision = TombstoneAt(index) is { } tombstone && tombstone.CompareTo(end) < 0 ? tombstone : PutAt(index);
         for (int back = 1; revision.CompareTo(end) >= 0; back++)
         {
-            ReadOnlySpan<ulong> earlier = EarlierAt(index);
-            if (back > earlier.Length)
+            int position = EarlierCountAt(index) - back;
+            if (position < 0)
             {
                 revision = default;
                 return false;
             }
 
-            revision = PackedRevision.Decode(earlier[^back]);
+            revision = EarlierAt(index, position);
         }
 
         return !revision.IsTombstone;
     }
 
     /// <summary>Returns how many keys before an index have a tombstone at or before a main revision.</summary>
-    public int CountDeleted(int end, long at)
-    {
-        int count = 0;
-        foreach (ulong bits in Volatile.Read(ref _tombstones) is { } all ? all.AsSpan(0, end) : default)
-        {
-            count += bits != 0 && PackedRevision.Decode(bits).Main <= at ? 1 : 0;
-        }
-
-        return count;
-    }
+    public int CountDeleted(int end, long at) => Volatile.Read(ref _tombstones)?.Count(end, at) ?? 0;
 
     /// <inheritdoc cref="DeletedKeySet.Skip"/>
     public int SkipDeleted(int from, int end, long deletedBy) => Volatile.Read(ref _deleted)?.Skip(from, end, deletedBy) ?? from;
@@ -190,18 +167,21 @@ internal sealed class PackedKeyRun
         _deleted!.Add(index, revision);
     }
 
+    /// <summary>Whether <see cref="SetTombstone"/> can store a tombstone. Only the writer may call it.</summary>
+    public bool CanHold(Revision tombstone) => _tombstones?.Fits(tombstone) ?? RunTombstones.Fits(tombstone, tombstone.Main);
+
     /// <summary>Deletes a key that has neither a tombstone nor a history. Only the writer may call it.</summary>
     public void SetTombstone(int index, Revision tombstone)
     {
         if (_tombstones is null)
         {
-            Volatile.Write(ref _tombstones, new ulong[Count]);
+            Volatile.Write(ref _tombstones, new RunTombstones(Count, tombstone.Main));
         }
 
         DeletedCount++;
         NoteDeletion(index, tombstone.Main);
         CompactableAt = Math.Min(CompactableAt, tombstone.Main);
-        Volatile.Write(ref _tombstones![index], PackedRevision.Encode(tombstone));
+        _tombstones!.Set(index, tombstone);
     }
 
     /// <summary>The number of keys that have a history. Only the writer may read it.</summary>
@@ -230,7 +210,7 @@ internal sealed class PackedKeyRun
 
         if (_histories![index] is null)
         {
-            (HistoryCount, UnusedBytes) = (HistoryCount + 1, UnusedBytes + (EarlierAt(index).Length * sizeof(ulong)));
+            (HistoryCount, UnusedBytes) = (HistoryCount + 1, UnusedBytes + (EarlierCountAt(index) * sizeof(ulong)));
         }
 
         Volatile.Write(ref _histories[index], history);
@@ -247,4 +227,6 @@ internal sealed class PackedKeyRun
         IsReplaced = true;
         return copy;
     }
+
+    private int EarlierStartAt(int index) => index == 0 ? 0 : _earlierEnds![index - 1];
 }

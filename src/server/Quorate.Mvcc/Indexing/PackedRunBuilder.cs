@@ -22,44 +22,27 @@ internal sealed class PackedRunBuilder(int length)
 
     private readonly Revision[] _copied = new Revision[MaxRevisions + 1];
     private readonly List<PackedKeyRun> _runs = [];
-    private readonly List<ulong> _earlier = [];
-    private readonly List<ushort> _earlierEnds = new(length);
     private readonly List<(int Index, Revision Tombstone)> _tombstones = [];
     private readonly List<int> _ends = new(length);
-    private readonly List<(Revision Revision, long Created, long Version)> _revisions = new(length);
+    private readonly RunRevisions _revisions = new(length);
     private readonly List<(int Index, KeyHistory History)> _histories = [];
     private byte[] _keys = new byte[length * 32];
     private int _length;
-    private long _lowest = long.MaxValue;
-    private long _highest;
 
     /// <summary>
     /// Whether a run can hold the revisions of a key. There must be at most <c>MaxRevisions</c>, the last put must be followed by
-    /// at most one tombstone, and the numbers must fit into the run's arrays. An empty list passes, because <c>Add</c> skips it.
+    /// at most one tombstone, and the sub-revisions and the version must fit into the run's arrays. Main revisions always do. An
+    /// empty list passes, because <c>Add</c> skips it.
     /// </summary>
-    public static bool CanPack(ReadOnlySpan<Revision> revisions, long created, long version)
+    public static bool CanPack(ReadOnlySpan<Revision> revisions, long version) => revisions switch
     {
-        if (revisions.Length is 0 or > MaxRevisions)
-        {
-            return revisions.IsEmpty;
-        }
-
-        foreach (Revision revision in revisions.Length > 1 ? revisions : default)
-        {
-            if (!PackedRevision.Fits(revision))
-            {
-                return false;
-            }
-        }
-
-        return revisions switch
-        {
-            [.., { IsTombstone: false, Sub: >= 0 and <= ushort.MaxValue }, { IsTombstone: true }] => true,
-            [.., { IsTombstone: false, Sub: >= 0 and <= ushort.MaxValue } put] =>
-                version is >= 0 and <= uint.MaxValue && created >= 0 && put.Main - created is >= 0 and < uint.MaxValue / 2,
-            _ => false,
-        };
-    }
+        [] => true,
+        { Length: > MaxRevisions } => false,
+        [.., { IsTombstone: false, Sub: >= 0 and <= ushort.MaxValue }, { IsTombstone: true } tombstone] =>
+            RunTombstones.Fits(tombstone, tombstone.Main),
+        [.., { IsTombstone: false, Sub: >= 0 and <= ushort.MaxValue }] => version is >= 0 and <= uint.MaxValue,
+        _ => false,
+    };
 
     /// <summary>Adds a key, for which <see cref="CanPack"/> must hold. A key without revisions is skipped.</summary>
     public void Add(ReadOnlySpan<byte> key, ReadOnlySpan<Revision> revisions, long created, long version)
@@ -77,9 +60,9 @@ internal sealed class PackedRunBuilder(int length)
         // last put and the tombstone, which it needs to count its live keys.
         KeyHistory? history = run.HistoryAt(index);
         int count = 0;
-        foreach (ulong bits in history is null ? run.EarlierAt(index) : default)
+        for (int earlier = history is null ? run.EarlierCountAt(index) : 0; count < earlier; count++)
         {
-            _copied[count++] = PackedRevision.Decode(bits);
+            _copied[count] = run.EarlierAt(index, count);
         }
 
         _copied[count++] = run.PutAt(index);
@@ -114,23 +97,18 @@ internal sealed class PackedRunBuilder(int length)
     private Span<byte> Next(int size, ReadOnlySpan<Revision> revisions, long created, long version)
     {
         bool isDeleted = revisions[^1].IsTombstone;
-        int put = revisions.Length - (isDeleted ? 2 : 1);
-        Revision revision = revisions[put];
+        ReadOnlySpan<Revision> untilPut = isDeleted ? revisions[..^1] : revisions;
 
         // The create revision and version of a deleted key are never read. Give it the values of a newly created key, for which a
         // run needs no extra arrays.
-        (created, version) = isDeleted ? (revision.Main, 1) : (created, version);
+        (created, version) = isDeleted ? (untilPut[^1].Main, 1) : (created, version);
 
-        // A run stores revisions as 32-bit offsets from its lowest one. The create revision is never above the main revision, so
-        // it sets the lower bound. It can be far below: it is 0 in a row that "etcdutl snapshot restore" has written.
-        long lowest = Math.Min(_lowest, created), highest = Math.Max(_highest, revision.Main);
-        if (_ends.Count == length || _length + (_earlier.Count * sizeof(ulong)) >= MaxBytes || highest - lowest > uint.MaxValue)
+        bool isFull = _ends.Count == length || _length + (_revisions.EarlierMains.Count * sizeof(ulong)) >= MaxBytes;
+        if (isFull || (isDeleted && _tombstones is [var first, ..] && !RunTombstones.Fits(revisions[^1], first.Tombstone.Main)))
         {
             EndRun();
-            (lowest, highest) = (created, revision.Main);
         }
 
-        (_lowest, _highest) = (lowest, highest);
         if (_length + size > _keys.Length)
         {
             Array.Resize(ref _keys, Math.Max(_length + size, _keys.Length * 2));
@@ -139,13 +117,7 @@ internal sealed class PackedRunBuilder(int length)
         Span<byte> room = _keys.AsSpan(_length, size);
         _length += size;
         _ends.Add(_length);
-        _revisions.Add((revision, created, version));
-        foreach (Revision earlier in revisions[..put])
-        {
-            _earlier.Add(PackedRevision.Encode(earlier));
-        }
-
-        _earlierEnds.Add((ushort)_earlier.Count);
+        _revisions.Add(untilPut, created, version);
         if (isDeleted)
         {
             _tombstones.Add((_ends.Count - 1, revisions[^1]));
@@ -161,15 +133,7 @@ internal sealed class PackedRunBuilder(int length)
             return;
         }
 
-        var revisions = new (uint, ushort, uint, uint)[_revisions.Count];
-        for (int index = 0; index < revisions.Length; index++)
-        {
-            (Revision revision, long created, long version) = _revisions[index];
-            revisions[index] = ((uint)(revision.Main - _lowest), (ushort)revision.Sub, (uint)(created - _lowest), (uint)version);
-        }
-
-        var run = new PackedKeyRun(new SortedKeys(_keys.AsSpan(0, _length), CollectionsMarshal.AsSpan(_ends)), _lowest, revisions,
-            CollectionsMarshal.AsSpan(_earlier), CollectionsMarshal.AsSpan(_earlierEnds));
+        var run = new PackedKeyRun(new SortedKeys(_keys.AsSpan(0, _length), CollectionsMarshal.AsSpan(_ends)), _revisions);
         _tombstones.ForEach(each => run.SetTombstone(each.Index, each.Tombstone));
         foreach ((int index, KeyHistory history) in _histories)
         {
@@ -184,11 +148,8 @@ internal sealed class PackedRunBuilder(int length)
         _runs.Add(run);
         _histories.Clear();
         _tombstones.Clear();
-        _earlier.Clear();
-        _earlierEnds.Clear();
         _ends.Clear();
         _revisions.Clear();
         _length = 0;
-        (_lowest, _highest) = (long.MaxValue, 0);
     }
 }
