@@ -1,6 +1,5 @@
 using Quorate.Protocol;
 using Quorate.Simulation.Disks;
-using Quorate.Storage.Schema;
 
 namespace Quorate.Mvcc.Tests;
 
@@ -18,11 +17,7 @@ public sealed class BumpedStoreTests
         store.Put("a", "1");
         store.Put("b", "2");
         Delete(store, "a");
-        store.Backend.PutRow(104, 0, isTombstone: false, []);
-        store.Backend.Put(Buckets.Meta, MetaKeys.ScheduledCompaction, RevisionKey.Encode(104, 0, false));
-        store.Backend.Commit();
-        store.Keyspace.Reload();
-        store.Keyspace.CompactStep(1000);
+        store.JumpTo(104);
         Assert.Equal((104, 104), (store.Keyspace.Revision, store.Keyspace.CompactedRevision));
         Assert.Equal([(2811356613, 104), (2811356613, 104)], Hashes(store, 0, 104));
 

@@ -4,6 +4,7 @@ using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Files;
+using Quorate.Tests.Aging;
 using static Quorate.Mvcc.Tests.TestStore;
 
 namespace Quorate.Mvcc.Tests;
@@ -35,6 +36,12 @@ public sealed class FullHeapTests : IDisposable
         InBoth(store => store.Leases.Grant(1, 60));
         for (int step = 0; step < 40; step++)
         {
+            if (seed > 1 && step % 15 == 5)
+            {
+                long raised = Past.JumpFrom(_ample.Keyspace.Revision, random, within: 100);
+                InBoth(store => store.JumpTo(raised));
+            }
+
             ChangeBoth(random);
             long at = random.NextInt64(Math.Max(1, _ample.Keyspace.CompactedRevision), _ample.Keyspace.Revision + 1);
             string from = KeyOf(random.Next(Keys));
@@ -49,11 +56,17 @@ public sealed class FullHeapTests : IDisposable
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void A_deletion_adds_no_memory_and_one_compaction_at_its_revision_frees_all(bool isInterrupted)
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    public void A_deletion_adds_no_memory_and_one_compaction_at_its_revision_frees_all(bool isInterrupted, bool isRecovered)
     {
-        InBoth(store => Fill(store, Enumerable.Range(0, Keys), lease: 0));
+        Fill(_full, Enumerable.Range(0, Keys), lease: 0);
+        if (isRecovered)
+        {
+            _full.JumpTo(Past.RecoveredRevision);
+        }
+
         Restart();
         long before = _full.Keyspace.Heap.DataBytes;
         using WatchStream stream = _full.Watches.Open();
@@ -77,8 +90,11 @@ public sealed class FullHeapTests : IDisposable
         }
 
         FinishCompaction(_full);
-        Assert.Equal(0, _full.Keyspace.Heap.DataBytes);
-        Assert.Equal(Enumerable.Range(0, Keys).Select(sub => $"{deleted}_{sub} True {KeyOf(sub)}"), RowsOf(_full));
+
+        // The row of a recovery has an empty key, which stays.
+        Assert.InRange(_full.Keyspace.Heap.DataBytes, 0, isRecovered ? 1000 : 0);
+        Assert.Equal(Enumerable.Range(0, Keys).Select(sub => $"{deleted}_{sub} True {KeyOf(sub)}"),
+            RowsOf(_full).Skip(isRecovered ? 1 : 0));
     }
 
     [Theory]

@@ -1,5 +1,6 @@
 using System.Text;
 using Quorate.Mvcc.Indexing;
+using Quorate.Tests.Aging;
 
 namespace Quorate.Mvcc.Tests;
 
@@ -29,6 +30,12 @@ public sealed class KeyIndexTests
             long revision = 1, compacted = 0;
             for (int step = 0; step < 1000; step++)
             {
+                // Unlike a recovery, these jumps compact nothing, so even tombstones of one run can be far apart.
+                if (seed % 5 != 0 && random.Next(100) == 0)
+                {
+                    revision = Past.JumpFrom(revision, random, within: 50);
+                }
+
                 switch (random.Next(100))
                 {
                     case < 2:
@@ -51,7 +58,7 @@ public sealed class KeyIndexTests
                         compaction = Continue(compaction, index, compacted, revision, steps: random.Next(30));
                         break;
                     case < 87 when revision > compacted + 1:
-                        compacted = random.NextInt64(compacted + 1, revision + 1);
+                        compacted = Pick(random, compacted + 1, revision);
                         compaction = new IndexCompaction(index, packer, compacted);
                         break;
                     case 99 when random.Next(2) == 0:
@@ -66,7 +73,7 @@ public sealed class KeyIndexTests
                 {
                     views.Enqueue((index.Published, revision, Describe(revision)));
                     Compare(index, revision, random, keys, $"seed {seed} step {step}");
-                    long old = random.NextInt64(compacted, revision + 1);
+                    long old = Pick(random, compacted, revision);
                     Assert.Equal(Describe(old), Describe(index.Published, old));
                 }
 
@@ -162,7 +169,8 @@ public sealed class KeyIndexTests
         var history = new History();
         var index = new KeyIndex([], []);
         var packer = new IndexPacker(index, leastHistories: 20, runLength: 16) { Fullness = new Random(2).NextDouble };
-        long revision = 1, compacted = 0, reads = 0;
+        const long First = (1L << 36) - (Changes / 2);
+        long revision = First, compacted = 0, reads = 0;
         string[] keys = [.. Enumerable.Range(0, Keys).Select(key => $"k{key:d3}")];
         using var done = new CancellationTokenSource();
         Task[] readers = [.. Enumerable.Range(0, 3).Select(_ => Task.Factory.StartNew(() =>
@@ -183,7 +191,7 @@ public sealed class KeyIndexTests
             }
         }, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default))];
         var random = new Random(1);
-        for (long next = 2; next < Changes && !readers.Any(reader => reader.IsFaulted); next++)
+        for (long next = First + 1; next < First + Changes && !readers.Any(reader => reader.IsFaulted); next++)
         {
             string key = keys[random.Next(Keys)];
             bool isLive = index.Working.Find(Bytes(key)) is { IsLive: true }, isDelete = isLive && random.Next(3) == 0;
@@ -238,6 +246,14 @@ public sealed class KeyIndexTests
     }
 
     private static byte[] Bytes(string key) => Encoding.UTF8.GetBytes(key);
+
+    /// <summary>Returns the revision of a random change within bounds, or the last bound. Most numbers lie in a jump.</summary>
+    private long Pick(Random random, long first, long last)
+    {
+        long[] used = [.. _model.Values.SelectMany(versions => versions).Select(version => version.Revision.Main)
+            .Where(main => main >= first), last];
+        return used[random.Next(used.Length)];
+    }
 
     private static string KeyOf(Random random, int keys) =>
         $"/registry/{"pods nodes leases".Split(' ')[random.Next(3)]}/{random.Next(keys)}";

@@ -3,6 +3,7 @@ using System.Diagnostics;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Storage.Files;
+using Quorate.Tests.Aging;
 
 namespace Quorate.Mvcc.Tests;
 
@@ -27,6 +28,7 @@ public sealed class StressTests : IDisposable
     private readonly History _history = new();
     private readonly TestStore _ahead;
     private readonly TestStore _store;
+    private readonly long _first;
 
     /// <summary>
     /// For each compaction revision, the hash that the reference store (_ahead) computed right after that compaction.
@@ -45,6 +47,16 @@ public sealed class StressTests : IDisposable
         _store = new TestStore(LocalFileSystem.Instance, Path.Combine(_directory, "store"));
         _ahead.Leases.Grant(1, 60);
         _store.Leases.Grant(1, 60);
+
+        // The stores begin with old keys, shortly before a revision that needs more bits.
+        var random = new Random(s_seed);
+        for (int count = 0; count < Keys; count++)
+        {
+            _store.Keyspace.Txn(RandomRequest(random));
+        }
+
+        _first = Past.Landmark(random, within: 2000);
+        Array.ForEach([_ahead, _store], store => store.JumpTo(_first));
     }
 
     /// <summary>Whether each kind of work has happened. The writes go on until it has, however slow the machine is.</summary>
@@ -271,7 +283,7 @@ public sealed class StressTests : IDisposable
     /// </summary>
     private async Task<long> WatchAsync(string prefix, Random random, CancellationToken done)
     {
-        long next = 2;
+        long next = _first + 1;
         while (true)
         {
             using WatchStream stream = _store.Watches.Open();

@@ -7,6 +7,7 @@ using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
+using Quorate.Storage.Schema;
 
 namespace Quorate.Mvcc.Tests;
 
@@ -46,6 +47,19 @@ internal sealed class TestStore : IDisposable
         while (Keyspace.IsCompacting)
         {
             Keyspace.CompactStep(100);
+        }
+    }
+
+    /// <summary>Raises the revision and compacts all earlier ones, as a recovery and the start after it do.</summary>
+    public void JumpTo(long revision)
+    {
+        Backend.PutRow(revision, 0, isTombstone: false, []);
+        Backend.Put(Buckets.Meta, MetaKeys.ScheduledCompaction, RevisionKey.Encode(revision, 0, false));
+        Backend.Commit();
+        Keyspace.Reload();
+        while (Keyspace.IsCompacting)
+        {
+            Keyspace.CompactStep(1000);
         }
     }
 

@@ -3,6 +3,7 @@ using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Disks;
+using Quorate.Tests.Aging;
 
 namespace Quorate.Client.Simulation.Core;
 
@@ -64,9 +65,25 @@ internal sealed class Etcd
     public bool IsOperatorsDoing(KeyValue deleted) => RevokedByOperator.Contains(deleted.Lease)
         || DeletedByOperator.Contains((deleted.Key.ToStringUtf8(), deleted.CreateRevision));
 
-    /// <summary>Starts all machines as a new cluster, using --initial-cluster.</summary>
+    /// <summary>
+    /// In most seeds, gives machines that have never run the data of a cluster with a past. Returns whether it has done so.
+    /// </summary>
+    /// <param name="nameOf">Returns the name with which a machine will start.</param>
+    public bool MaybeAge(IReadOnlyList<Machine> machines, Func<Machine, string> nameOf)
+    {
+        if (Past.Draw(_world.NewRandom()) is not { } past)
+        {
+            return false;
+        }
+
+        History.BeginAt(past.Revision, Cluster.Age(past, machines, nameOf));
+        return true;
+    }
+
+    /// <summary>Starts all machines, using --initial-cluster.</summary>
     public void Start()
     {
+        MaybeAge(Machines, machine => machine.Name);
         foreach (Machine machine in Machines)
         {
             machine.StartNewCluster(Machines);

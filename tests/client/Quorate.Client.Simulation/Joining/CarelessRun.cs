@@ -88,9 +88,10 @@ internal sealed class CarelessRun : IRun
             _site.AddHost().MayBeMisplaced = true;
         }
 
+        bool isAged = _site.Etcd.MaybeAge(Hosts, host => _usesJoin ? _site.NameOf(host) : host.Name);
         Hosts.ToList().ForEach(_usesJoin ? _site.Start : host => host.StartNewCluster(Hosts));
         await RunForAsync(s_tick);
-        if (Hosts[0].Joiner is { } joiner)
+        if (!isAged && Hosts[0].Joiner is { } joiner)
         {
             await ResultAsync(joiner.FoundAsync(joiner.Describe().Run, Hosts.Count));
         }

@@ -29,6 +29,12 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
             site.AddHost();
         }
 
+        // Founding needs seeds too. If the hosts have data, they must refuse the requests below.
+        if (_random.Chance(0.75))
+        {
+            site.Etcd.MaybeAge(site.Founders, site.NameOf);
+        }
+
         foreach (Machine founder in site.Founders)
         {
             World.Scheduler.After(_random.Seconds(0, 1), () => site.Start(founder));

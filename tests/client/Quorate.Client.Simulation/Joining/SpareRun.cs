@@ -1,5 +1,6 @@
 using Quorate.Client.Simulation.Core;
 using Quorate.Protocol.Verdicts;
+using Quorate.Replication.Joining;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Disks;
 
@@ -50,9 +51,16 @@ internal sealed class SpareRun : IRun
     public async Task RunAsync()
     {
         int first = _site.Voters + _random.Next(3);
-        Enumerable.Range(0, first).ToList().ForEach(_ => Create());
+        for (; _created < first; _created++)
+        {
+            _site.AddHost();
+        }
+
+        bool isAged = _site.Etcd.MaybeAge([.. _site.Hosts.Take(_site.Voters)], _site.NameOf);
+        _site.Hosts.ToList().ForEach(_site.Start);
         await RunForAsync(s_tick);
-        Task founding = _site.Hosts[0].Joiner!.FoundAsync(_site.Hosts[0].Joiner!.Describe().Run, first);
+        Joiner? founder = _site.Hosts[0].Joiner;
+        Task founding = isAged ? Task.CompletedTask : founder!.FoundAsync(founder.Describe().Run, first);
         await AwaitAsync(() => founding.IsCompletedSuccessfully && IsWhole, "no cluster is founded");
 
         World.HasFaults = true;

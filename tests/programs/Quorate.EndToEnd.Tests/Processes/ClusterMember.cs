@@ -5,6 +5,8 @@ namespace Quorate.EndToEnd.Tests.Processes;
 /// <summary>One member of a test cluster: its host, its data directory and its server program (Quorate or Go etcd).</summary>
 public sealed class ClusterMember : IAsyncDisposable
 {
+    public const string Token = "etcd-cluster-1";
+
     private const int PortBehindLink = 2382;
 
     private readonly string _dataDirectory = Directory.CreateTempSubdirectory("quorate-e2e-").FullName;
@@ -83,5 +85,5 @@ public sealed class ClusterMember : IAsyncDisposable
     }
 
     private static string[] ClusterFlags(string initialCluster, string state) =>
-        ["--initial-cluster-token", "etcd-cluster-1", "--initial-cluster", initialCluster, "--initial-cluster-state", state];
+        ["--initial-cluster-token", Token, "--initial-cluster", initialCluster, "--initial-cluster-state", state];
 }

@@ -1,5 +1,7 @@
 using Grpc.Core;
 using Quorate.Protocol;
+using Quorate.Storage.Files;
+using Quorate.Tests.Aging;
 
 namespace Quorate.EndToEnd.Tests.Processes;
 
@@ -15,7 +17,12 @@ public sealed class TestCluster : IAsyncDisposable
     public static Task<TestCluster> StartAsync(IReadOnlyList<Host> hosts, string[] programs, params string[] arguments) =>
         StartAsync(hosts, programs, member => member.ExtraArguments.AddRange(arguments));
 
-    public static async Task<TestCluster> StartAsync(IReadOnlyList<Host> hosts, string[] programs, Action<ClusterMember> prepare)
+    public static Task<TestCluster> StartAsync(IReadOnlyList<Host> hosts, string[] programs, Action<ClusterMember> prepare) =>
+        StartAsync(hosts, programs, prepare, past: null);
+
+    /// <param name="past">Null for a new cluster.</param>
+    internal static async Task<TestCluster> StartAsync(IReadOnlyList<Host> hosts, string[] programs,
+        Action<ClusterMember> prepare, Past? past)
     {
         var cluster = new TestCluster();
         for (int index = 0; index < programs.Length; index++)
@@ -27,6 +34,7 @@ public sealed class TestCluster : IAsyncDisposable
 
         try
         {
+            cluster.Age(past, []);
             cluster.Members.ForEach(member => member.Start(cluster.InitialCluster));
             await cluster.HealthyAsync();
             return cluster;
@@ -39,6 +47,22 @@ public sealed class TestCluster : IAsyncDisposable
     }
 
     public string InitialCluster => string.Join(',', Members.Select(member => member.PeerEntry));
+
+    /// <summary>Gives members that have never run the data of a cluster with a past and these keys, unless it is null.</summary>
+    internal void Age(Past? past, IReadOnlyList<string> keys)
+    {
+        if (past is null)
+        {
+            return;
+        }
+
+        Replication.Membership.ClusterMember[] listed = [.. Members.Select(member =>
+            AgedDirectory.MemberOf(member.Name, member.Host.PeerUrl, member.Host.ClientUrl, ClusterMember.Token))];
+        for (int index = 0; index < listed.Length; index++)
+        {
+            new AgedDirectory(past, listed, keys).Write(LocalFileSystem.Instance, Members[index].DataDirectory, listed[index]);
+        }
+    }
 
     /// <summary>Waits until every member answers a linearizable read.</summary>
     public async Task HealthyAsync()

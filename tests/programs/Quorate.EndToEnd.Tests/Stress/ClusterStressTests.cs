@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Security.Cryptography;
 using Quorate.EndToEnd.Tests.Processes;
+using Quorate.Tests.Aging;
 
 namespace Quorate.EndToEnd.Tests.Stress;
 
@@ -20,6 +21,8 @@ public sealed class ClusterStressTests(ITestOutputHelper output)
     private readonly Totals _totals = new();
     private string _stage = "the start";
 
+    private static int FirstSeed => Setting("QUORATE_FIRST_SEED") ?? UsualSeed;
+
     [Fact]
     public async Task After_each_fault_every_job_works_and_all_responses_and_events_match_the_MVCC_history()
     {
@@ -30,7 +33,7 @@ public sealed class ClusterStressTests(ITestOutputHelper output)
         {
             await using NamespaceNetwork network = await NamespaceNetwork.CreateAsync();
             await using var deployment = new Deployment(network, _folder, ReportDetail);
-            await deployment.StartAsync();
+            await deployment.StartAsync(Past.Draw(RandomFrom(FirstSeed)));
             await RunAsync(deployment, kinds);
         }
         catch (Exception error)
@@ -60,7 +63,7 @@ public sealed class ClusterStressTests(ITestOutputHelper output)
 
     private async Task RunAsync(Deployment deployment, FaultKind[] kinds)
     {
-        int first = Setting("QUORATE_FIRST_SEED") ?? UsualSeed;
+        int first = FirstSeed;
         int faults = Setting("QUORATE_STRESS_FAULTS") ?? kinds.Length, seconds = Setting("QUORATE_STRESS_SECONDS") ?? 0;
         var jobs = new Jobs(deployment);
         var periodic = new PeriodicJobs(deployment);

@@ -4,6 +4,7 @@ using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.EndToEnd.Tests.Processes;
 using Quorate.Protocol;
+using Quorate.Tests.Aging;
 
 namespace Quorate.EndToEnd.Tests.Stress;
 
@@ -45,7 +46,8 @@ internal sealed class Deployment(NamespaceNetwork network, string folder, Action
 
     private string ClientUrls => Ctl.EndpointsOf(Cluster.Members);
 
-    public async Task StartAsync()
+    /// <param name="past">Null for a new cluster.</param>
+    public async Task StartAsync(Past? past)
     {
         var tls = new SslClientAuthenticationOptions
         {
@@ -66,6 +68,7 @@ internal sealed class Deployment(NamespaceNetwork network, string folder, Action
 
         AddProxy(await network.AddHostAsync("192.168.10.20"));
         AddBackup(await network.AddHostAsync("192.168.10.30"));
+        Cluster.Age(past, [.. Enumerable.Range(0, KeysPerTransaction).Select(number => $"{ListedPrefix}{number:d6}")]);
         Services[..3].ForEach(member => member.Start());
         _supervision = SuperviseAsync();
         await FillAsync(Members[0], ListedPrefix, KeysPerTransaction);

@@ -11,7 +11,7 @@ namespace Quorate.Simulation.Clients;
 /// </summary>
 internal sealed class WatchClient(ClusterOfMachines cluster, Random random)
 {
-    private long _next = 2;
+    private long _next = cluster.Truth.First + 1;
 
     public long Events { get; private set; }
 

@@ -1,9 +1,11 @@
+using Quorate.Protocol.KeyValues;
 using Quorate.Replication.Membership;
 using Quorate.Simulation.Clients;
 using Quorate.Simulation.Histories;
 using Quorate.Simulation.Network;
 using Quorate.Simulation.Reporting;
 using Quorate.Simulation.Time;
+using Quorate.Tests.Aging;
 
 namespace Quorate.Simulation.Cluster;
 
@@ -91,6 +93,36 @@ internal sealed class ClusterOfMachines
         var machine = new Machine(this, _machines.Count, rate, Random.Next());
         _machines.Add(machine);
         return machine;
+    }
+
+    /// <summary>
+    /// Gives machines that have never run the data of a cluster with a past, and returns its keys. They are among those that
+    /// <see cref="KeyClient"/> uses.
+    /// </summary>
+    /// <param name="nameOf">Returns the name with which a machine will start.</param>
+    public IReadOnlyList<KeyValue> Age(Past past, IReadOnlyList<Machine> machines, Func<Machine, string> nameOf)
+    {
+        Trace.Write(-1, past.ToString());
+        ClusterMember[] members = [.. machines.Select(machine => machine.AsMember(nameOf(machine)))];
+        var directory = new AgedDirectory(past, members, ["k0", "k1", "k2", "k4", "k5", "k9"]);
+        foreach ((Machine machine, ClusterMember member) in machines.Zip(members))
+        {
+            machine.Age(directory, member);
+        }
+
+        Truth.ContinueFrom(past.Revision, directory.Pairs);
+        Compacted = past.Revision;
+        Operations.AddRange(directory.Pairs.Select(pair => new Operation
+        {
+            Client = -1,
+            Kind = OperationKind.Put,
+            Key = pair.Key.ToStringUtf8(),
+            Value = pair.Value.ToStringUtf8(),
+            Begun = TimeSpan.Zero,
+            Answered = TimeSpan.Zero,
+            Revision = pair.ModRevision,
+        }));
+        return [.. directory.Pairs];
     }
 
     /// <summary>

@@ -2,6 +2,7 @@ using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Files;
+using Quorate.Tests.Aging;
 
 namespace Quorate.Simulation.Cluster;
 
@@ -46,6 +47,17 @@ internal sealed partial class Machine
         ClusterMember own = members.FirstOrDefault(member => member.Name == Name, members[0]);
         RestoredMember.Write(Files, Snapshots, $"{Data}/member/wal", own.Id, members, bump, (_, _) => { });
         _disk.Crash(CrashLoss.All);
+    }
+
+    /// <summary>Returns the member that bootstrap flags would make of this machine.</summary>
+    public ClusterMember AsMember(string name) => AgedDirectory.MemberOf(name, Url, ClientUrl, Token);
+
+    /// <summary>Gives the empty disk the files of a member with a past, and simulates a power loss.</summary>
+    public void Age(AgedDirectory directory, ClusterMember own)
+    {
+        directory.Write(_disk.Mount(), Data, own);
+        _disk.Crash(CrashLoss.All);
+        Id = own.Id;
     }
 
     private void Refuse(Exception reason)

@@ -19,14 +19,25 @@ internal sealed class Truth(Scheduler scheduler)
 
     public long Last { get; private set; } = 1;
 
+    /// <summary>The revision at which the cluster began. Earlier ones cannot be watched.</summary>
+    public long First { get; private set; } = 1;
+
     public int Count => _revisions.Count;
 
     /// <summary>All puts and deletions of keys, in the order of their revisions.</summary>
     public IEnumerable<StoredChange> Changes => _revisions.SelectMany(pair =>
         pair.Value.Changes.Select(change => new StoredChange(pair.Key, change.Key, change.Value)));
 
-    /// <summary>Sets the latest revision after the cluster was restored from a snapshot.</summary>
-    public void ContinueFrom(long revision) => Last = revision;
+    /// <summary>Sets the revision at which a restored or aged cluster begins, and the keys that clients know it to have.</summary>
+    public void ContinueFrom(long revision, params IEnumerable<KeyValue> pairs)
+    {
+        First = Last = revision;
+        foreach (KeyValue pair in pairs)
+        {
+            _revisions[pair.ModRevision] =
+                new Revision(-1, TimeSpan.Zero, [new Item(pair.Key.ToStringUtf8(), pair.Value.ToStringUtf8(), "")]);
+        }
+    }
 
     /// <summary>
     /// Records a revision's changes when the first machine applies it. For later machines, checks that the changes match.

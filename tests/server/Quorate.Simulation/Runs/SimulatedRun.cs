@@ -1,6 +1,7 @@
 using Quorate.Replication.Running;
 using Quorate.Simulation.Clients;
 using Quorate.Simulation.Cluster;
+using Quorate.Tests.Aging;
 
 namespace Quorate.Simulation.Runs;
 
@@ -16,6 +17,7 @@ internal sealed partial class SimulatedRun
     private readonly FailingCall? _failing;
     private readonly bool _onlyLocks;
     private readonly MemoryRun? _memory;
+    private readonly Past? _past;
 
     /// <summary>
     /// Counts the clients that <c>ExpectWrite</c> has created, so that each gets its own number and writes unique values.
@@ -33,6 +35,9 @@ internal sealed partial class SimulatedRun
             CheckpointsLeases = options.Seed % 2 == 0,
             Replicas = Math.Max(0, (options.Seed % 5) - 2),
         };
+
+        // The run with failing calls includes a first start.
+        _past = _failing is null ? Past.Draw(new Random(_random.Next())) : null;
         _onlyLocks = options.OnlyLocks;
         settings = _onlyLocks ? settings.ForLocks() : settings;
         settings = options.FillsMemory ? settings.ForMemory() : settings;
@@ -156,6 +161,11 @@ internal sealed partial class SimulatedRun
         for (int i = 0; i < _cluster.Settings.Machines; i++)
         {
             _cluster.AddMachine().Heap = _memory?.DrawHeap();
+        }
+
+        if (_past is not null)
+        {
+            _cluster.Age(_past, _cluster.Machines, machine => machine.Name);
         }
 
         if (_failing is not null)

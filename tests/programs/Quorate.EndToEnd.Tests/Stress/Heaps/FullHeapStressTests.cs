@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Grpc.Core;
 using Quorate.EndToEnd.Tests.Processes;
 using Quorate.Protocol;
+using Quorate.Tests.Aging;
 
 namespace Quorate.EndToEnd.Tests.Stress.Heaps;
 
@@ -29,7 +30,11 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
     public async Task A_cluster_whose_memory_is_full_survives_all_maintenance_and_takes_writes_after_a_deletion(int seed)
     {
         Random random = ClusterStressTests.RandomFrom(seed);
-        await _cluster.StartAsync();
+
+        // Each round of the kinds shifts this by one, so that each kind meets each past.
+        Past?[] pasts = [Past.Recovered, null, new Past((1L << 36) - 1000, uint.MaxValue - 1, uint.MaxValue - 1000)];
+        Past? past = pasts[((seed % Growth.Kinds.Count) + (seed / Growth.Kinds.Count)) % pasts.Length];
+        await _cluster.StartAsync(past);
         ClusterMember[] members = [.. _cluster.Members];
         random.Shuffle(members);
         Host host = members[0].Host;
@@ -56,7 +61,7 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
             Assert.Equal(full.Count, (await CountAsync()).Count);
         });
         await StepAsync("backup", () => _cluster.BackUpAsync(full.Header.Revision));
-        await StepAsync("compaction", () => CompactAsync(host, 1 + random.NextInt64(full.Header.Revision)));
+        await StepAsync("compaction", () => CompactAsync(host, 1 + random.NextInt64(past?.Revision ?? 0, full.Header.Revision)));
         await StepAsync("defragmentation",
             () => _cluster.RequireAsync(host, async calls => await calls.Maintenance.DefragmentAsync(new())));
         await StepAsync("expiry", () => _cluster.UntilAsync(host,
@@ -78,7 +83,7 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
     [InlineData("4d", 360)]
     public async Task A_cluster_whose_memory_is_nearly_full_takes_concurrent_puts_of_the_largest_values(string deleted, int puts)
     {
-        await _cluster.StartAsync();
+        await _cluster.StartAsync(Past.Recovered);
         Host host = _cluster.Members[0].Host;
         using var growth = new Growth(_cluster, ClusterStressTests.RandomFrom(0));
         await growth.PutAsync(length: 1000);
@@ -108,7 +113,7 @@ public sealed class FullHeapStressTests(ITestOutputHelper output) : IAsyncDispos
     public async Task Members_below_the_smallest_supported_size_refuse_writes_instead_of_exiting()
     {
         await using var small = new SmallCluster(128 << 20);
-        await small.StartAsync();
+        await small.StartAsync(Past.Recovered);
         using var growth = new Growth(small, ClusterStressTests.RandomFrom(0));
 
         await growth.PutAsync(length: 1000);

@@ -4,6 +4,7 @@ using Grpc.Core.Interceptors;
 using Quorate.EndToEnd.Tests.Hosts;
 using Quorate.EndToEnd.Tests.Processes;
 using Quorate.Protocol;
+using Quorate.Tests.Aging;
 
 namespace Quorate.EndToEnd.Tests.Stress.Heaps;
 
@@ -28,11 +29,13 @@ internal sealed class SmallCluster(long memory) : IAsyncDisposable
     /// <summary>After this time a step counts as broken. It only ends a hang.</summary>
     private TimeSpan Patience => TimeSpan.FromSeconds(5 * (memory >> 20));
 
-    public async Task StartAsync()
+    /// <param name="past">Null for a new cluster.</param>
+    public async Task StartAsync(Past? past)
     {
-        _cluster = await TestCluster.StartAsync([Limited(Programs.Etcd), Limited(Programs.Etcd), Limited(Programs.Etcd)],
-            "--bcrypt-cost=4", "--snapshot-catchup-entries=100", "--compaction-sleep-interval=10us",
-            "--quota-backend-bytes=8589934592", "--strict-reconfig-check=false");
+        _cluster = await TestCluster.StartAsync(Host.Loopbacks(3),
+            [Limited(Programs.Etcd), Limited(Programs.Etcd), Limited(Programs.Etcd)],
+            member => member.ExtraArguments.AddRange("--bcrypt-cost=4", "--snapshot-catchup-entries=100",
+                "--compaction-sleep-interval=10us", "--quota-backend-bytes=8589934592", "--strict-reconfig-check=false"), past);
         await Ctl.To(Members[0]).RunAsync("user", "add", $"root:{Password}");
         await Ctl.To(Members[0]).RunAsync("auth", "enable");
         _proxy = RunningProgram.Start(Limited(Programs.Etcd),
