@@ -15,7 +15,7 @@ internal sealed class RunTombstones(int keys, long first)
     private const int MaxSub = (1 << SubBits) - 1;
     private const long Reach = 1L << (63 - SubBits);
 
-    /// <summary>Every tombstone that fits is above this revision, so the bits of none are 0, which means "no tombstone".</summary>
+    /// <summary>Every tombstone that fits is above this revision, so 0 bits can mean "no tombstone".</summary>
     private readonly long _origin = first - Reach;
 
     private readonly ulong[] _bits = new ulong[keys];

@@ -28,7 +28,7 @@ internal sealed class Truth(Scheduler scheduler)
     public IEnumerable<StoredChange> Changes => _revisions.SelectMany(pair =>
         pair.Value.Changes.Select(change => new StoredChange(pair.Key, change.Key, change.Value)));
 
-    /// <summary>Sets the revision at which a restored or aged cluster begins, and the keys that clients know it to have.</summary>
+    /// <summary>Sets the revision at which a restored or aged cluster begins, and the keys that it has.</summary>
     public void ContinueFrom(long revision, params IEnumerable<KeyValue> pairs)
     {
         First = Last = revision;
