@@ -26,6 +26,9 @@ internal sealed class NameServer : IDisposable
     /// <summary>Whether it answers SERVFAIL for a name without records.</summary>
     public bool Fails { get; init; }
 
+    /// <summary>Called for each query, before its answer is sent.</summary>
+    public Action? Asked { get; init; }
+
     public void Dispose() => _socket.Dispose();
 
     private async Task AnswerAsync()
@@ -35,6 +38,7 @@ internal sealed class NameServer : IDisposable
             while (true)
             {
                 UdpReceiveResult question = await _socket.ReceiveAsync();
+                Asked?.Invoke();
                 await _socket.SendAsync(Answer(question.Buffer), question.RemoteEndPoint);
             }
         }

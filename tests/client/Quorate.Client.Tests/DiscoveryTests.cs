@@ -74,12 +74,12 @@ public sealed class DiscoveryTests
     public void DNS_lookups_expand_short_domain_names_according_to_the_search_and_ndots_settings_of_resolv_conf()
     {
         var names = new ResolverSettings(["# a comment", "nameserver 127.0.0.7", "search corp.example example.org.",
-            "options ndots:4 timeout:3 attempts:1 rotate"]);
+            "options ndots:4 timeout:3 attempts:3 rotate"]);
         Assert.Equal(["_a._tcp.b.corp.example", "_a._tcp.b.example.org", "_a._tcp.b"], names.FullNames("_a._tcp.b"));
         Assert.Equal(["_a._tcp.b.c.d", "_a._tcp.b.c.d.corp.example", "_a._tcp.b.c.d.example.org"],
             names.FullNames("_a._tcp.b.c.d"));
         Assert.Equal(["b."], names.FullNames("b."));
-        Assert.Equal((TimeSpan.FromSeconds(3), 0), (names.Options.Timeout, names.Options.Retries));
+        Assert.Equal((TimeSpan.FromSeconds(3), 3, 0), (names.Options.Timeout, names.Attempts, names.Options.Retries));
         Assert.Equal("127.0.0.7", Assert.Single(names.Options.NameServers).Address);
     }
 }

@@ -6,7 +6,9 @@ namespace Quorate.Protocol.Transport.NameResolution;
 /// Queries name servers in their configured order, as the system's resolver does. The DNS library would pick one at random, and
 /// query the next even after NXDOMAIN. A server that fails is queried last in this object's later lookups.
 /// </summary>
-internal sealed class OrderedNameServers(ILookupClient lookup)
+/// <param name="lookup">A client that does not repeat queries, so that a dead server costs one timeout before the next.</param>
+/// <param name="attempts">The number of rounds over all servers.</param>
+internal sealed class OrderedNameServers(ILookupClient lookup, int attempts)
 {
     private readonly List<NameServer> _servers = [.. lookup.NameServers];
 
@@ -14,7 +16,7 @@ internal sealed class OrderedNameServers(ILookupClient lookup)
     /// <exception cref="DnsResponseException">The last server has not answered.</exception>
     public async Task<IDnsQueryResponse> QueryAsync(string name, QueryType type, CancellationToken cancellation)
     {
-        for (int left = _servers.Count; left > 1; left--)
+        for (int left = _servers.Count * attempts; left > 1; left--)
         {
             try
             {

@@ -21,7 +21,7 @@ internal sealed class ResolverSettings
         new(() => new ResolverSettings(File.Exists(Configuration) ? File.ReadLines(Configuration) : []));
 
     private static readonly Lazy<ILookupClient> s_system =
-        new(() => File.Exists(Configuration) ? new LookupClient(Own.Options) : new LookupClient());
+        new(() => new LookupClient(File.Exists(Configuration) ? Own.Options : DetectedOptions));
 
     private readonly List<IPAddress> _servers = [];
     private string[] _domains = [];
@@ -44,6 +44,9 @@ internal sealed class ResolverSettings
     /// </summary>
     public static ILookupClient System => s_system.Value;
 
+    /// <summary>Like <see cref="Options"/>, but with the name servers that the DNS library finds by itself.</summary>
+    public static LookupClientOptions DetectedOptions => new() { Retries = 0 };
+
     /// <summary>How long to wait for the answer of one server.</summary>
     public TimeSpan Timeout { get; private set; } = TimeSpan.FromSeconds(DefaultSeconds);
 
@@ -51,12 +54,13 @@ internal sealed class ResolverSettings
     public int Attempts { get; private set; } = DefaultAttempts;
 
     /// <summary>
-    /// The settings for the DNS library. Without name servers in the file, one at the loopback address is used.
+    /// The settings for the DNS library. Without name servers in the file, one at the loopback address is used. The library
+    /// would repeat a query at the same server, so the attempts are left to <see cref="OrderedNameServers"/>.
     /// </summary>
     public LookupClientOptions Options => new([.. _servers.DefaultIfEmpty(IPAddress.Loopback)])
     {
         Timeout = Timeout,
-        Retries = Attempts - 1,
+        Retries = 0,
     };
 
     /// <summary>

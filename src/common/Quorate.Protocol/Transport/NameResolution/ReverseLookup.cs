@@ -26,7 +26,7 @@ internal static class ReverseLookup
     {
         try
         {
-            IDnsQueryResponse response = await new OrderedNameServers(CreateClient())
+            IDnsQueryResponse response = await CreateServers()
                 .QueryAsync(address.GetArpaName(), QueryType.PTR, cancellation).ConfigureAwait(false);
             return [.. response.Answers.PtrRecords().Select(record => record.PtrDomainName.Original)];
         }
@@ -41,8 +41,12 @@ internal static class ReverseLookup
     /// Creates a new DNS client for each query. A shared one would cache records, which go stale quickly where addresses are
     /// reused, as those of Kubernetes pods are.
     /// </summary>
-    private static LookupClient CreateClient() =>
-        new(OperatingSystem.IsWindows() ? new LookupClientOptions() : new ResolverSettings(ReadLines(ResolverFile)).Options);
+    private static OrderedNameServers CreateServers()
+    {
+        var settings = new ResolverSettings(ReadLines(ResolverFile));
+        return new(new LookupClient(OperatingSystem.IsWindows() ? ResolverSettings.DetectedOptions : settings.Options),
+            settings.Attempts);
+    }
 
     private static string[] ReadLines(string path)
     {

@@ -16,14 +16,15 @@ internal static class SrvLookup
     /// Queries a name with the search domains until one has records, and returns those by priority. Empty if none has any.
     /// </summary>
     /// <param name="lookup">The DNS client; null for one that uses the system's name servers.</param>
-    /// <param name="settings">The source of the search domains; null for those of this machine.</param>
+    /// <param name="settings">The search domains and the number of attempts; null for those of this machine.</param>
     /// <exception cref="DnsResponseException">There are no records, and a query got no answer.</exception>
     public static async Task<IReadOnlyList<SrvTarget>> QueryAsync(
         string name, ILookupClient? lookup, ResolverSettings? settings, CancellationToken cancellation)
     {
-        var servers = new OrderedNameServers(lookup ?? ResolverSettings.System);
+        settings ??= ResolverSettings.Own;
+        var servers = new OrderedNameServers(lookup ?? ResolverSettings.System, settings.Attempts);
         DnsResponseException? failure = null;
-        foreach (string fullName in (settings ?? ResolverSettings.Own).FullNames(name))
+        foreach (string fullName in settings.FullNames(name))
         {
             try
             {
