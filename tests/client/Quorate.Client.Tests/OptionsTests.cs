@@ -49,6 +49,50 @@ public sealed class OptionsTests
         Assert.DoesNotContain("semi", options.ToString());
     }
 
+    /// <summary>The parser of ADO.NET, whose conventions apply, confirms each expected value.</summary>
+    [Theory]
+    [InlineData("'/pay/'", "/pay/")]
+    [InlineData(" \"/pay/\" ", "/pay/")]
+    [InlineData("' a;b=c '", " a;b=c ")]
+    [InlineData("'it''s \"\"'", "it's \"\"")]
+    [InlineData("\"5\"\" ''\"", "5\" ''")]
+    [InlineData("a\"b", "a\"b")]
+    [InlineData(" it's a=b ", "it's a=b")]
+    public void A_value_is_quoted_as_in_other_connection_strings(string written, string value)
+    {
+        string settings = $"namespace={written};;user = app;";
+        EtcdClientOptions options = EtcdClientOptions.Parse($"http://a:1;{settings}");
+
+        Assert.Equal((value, "app"), (options.Namespace, options.User));
+        Assert.Equal(value, new System.Data.Common.DbConnectionStringBuilder { ConnectionString = settings }["namespace"]);
+    }
+
+    [Theory]
+    [InlineData("\"http://a:1;user=app;password=secret\"")]
+    [InlineData("'http://a:1;user=app;password=\"secret\"'\r\n")]
+    [InlineData("'http://a:1';user=app;password=secret")]
+    [InlineData("\"http://app:secret@a:1\"")]
+    public async Task Quotes_around_a_connection_string_or_its_endpoints_are_dropped(string text)
+    {
+        await using var client = new EtcdClient(text);
+        Assert.Equal(("http://a:1", "secret"), (Assert.Single(client.Options.Endpoints), client.Options.Password));
+    }
+
+    [Theory]
+    [InlineData("\"http://a:1;user=app;password=secret", "quotation mark")]
+    [InlineData("\"http://a:1;user=app;password=\"secret\"\"", "quotation mark")]
+    [InlineData("http://a:1;password='secret", "quotation mark")]
+    [InlineData("http://a:1;password='my'secret", "quotation mark")]
+    [InlineData("http://a:1,user=app,password=secret", "semicolon")]
+    [InlineData("http://a:1 password=secret", "semicolon")]
+    [InlineData("http://a:1;password:secret==", "name=value")]
+    public void The_error_for_a_malformed_connection_string_omits_the_password(string text, string reason)
+    {
+        ArgumentException error = Assert.Throws<ArgumentException>(() => new EtcdClient(text));
+        Assert.Contains(reason, error.Message);
+        Assert.DoesNotContain("secret", error.Message);
+    }
+
     [Theory]
     [InlineData("http://a:1;usr=app", "no setting \"usr\"")]
     [InlineData("http://a:1;callTimeout=soon", "\"callTimeout\" of the connection string must be a time")]

@@ -1,9 +1,13 @@
+using System.Text.RegularExpressions;
 using Quorate.Protocol.GoSyntax;
 
 namespace Quorate.Client.Connections;
 
-/// <summary>Parses connection strings such as "http://a:2379,http://b:2379;user=app;password=secret".</summary>
-internal static class ConnectionString
+/// <summary>
+/// Parses connection strings such as "http://a:2379,http://b:2379;user=app;password=secret". Values are quoted as in the
+/// connection strings of ADO.NET.
+/// </summary>
+internal static partial class ConnectionString
 {
     private static readonly Dictionary<string, Action<EtcdClientSettings, string>> s_settings =
         new(StringComparer.OrdinalIgnoreCase)
@@ -34,38 +38,43 @@ internal static class ConnectionString
             ["maxSendBytes"] = (settings, value) => settings.MaxSendBytes = Size(value),
         };
 
-    /// <summary>Returns true if the text has several endpoints or has settings, so that it is not just one endpoint.</summary>
-    public static bool IsMore(string text) =>
-        text.AsSpan().ContainsAny(',', ';') || (text.Split('=', 2) is [var name, _] && s_settings.ContainsKey(name.Trim()));
+    /// <summary>Matches the name of a setting with its equals sign. No endpoint begins like that.</summary>
+    [GeneratedRegex(@"^[A-Za-z](?>[A-Za-z0-9_ -]*)\s*=")]
+    private static partial Regex Name();
+
+    /// <summary>Matches a value in quotation marks, within which that mark is doubled.</summary>
+    [GeneratedRegex("""^(?:"(?>[^"]+|"")*"|'(?>[^']+|'')*')""")]
+    private static partial Regex Quoted();
+
+    /// <summary>Matches a setting that follows a comma or a space instead of a semicolon.</summary>
+    [GeneratedRegex(@"[,\s][A-Za-z]+\s*=")]
+    private static partial Regex StraySetting();
+
+    /// <summary>Whether the text has several endpoints, settings or quotes, so that it is not just one endpoint.</summary>
+    public static bool IsMore(string text) => text.AsSpan().ContainsAny(',', ';') || text is ['"' or '\'', ..]
+        || StraySetting().IsMatch(text) || (text.Split('=', 2) is [var name, _] && s_settings.ContainsKey(name.Trim()));
 
     /// <exception cref="ArgumentException">
     /// A setting is unknown or malformed. The message has its name, but not its value, which may be secret.
     /// </exception>
     public static EtcdClientSettings Parse(string text)
     {
+        // The quotes that a shell needs around the whole string arrive here from files of variables, and from Windows' "set".
+        text = text.Trim();
+        ReadOnlySpan<char> rest = Quoted().Match(text) is { Success: true } whole && whole.Length == text.Length
+            ? Unquote(text) : text;
         var settings = new EtcdClientSettings();
-        foreach (string part in Split(text))
+        while (!(rest = rest.TrimStart()).IsEmpty)
         {
-            int equals = part.IndexOf('=', StringComparison.Ordinal);
-            string name = equals < 0 ? "" : part[..equals].Trim();
-            if (part.Length == 0)
+            if (rest[0] == ';')
             {
+                rest = rest[1..];
                 continue;
             }
 
-            if (settings.Endpoints is null && (name.Length == 0 || !name.All(char.IsAsciiLetter)))
-            {
-                settings.Endpoints = Endpoints(part);
-                continue;
-            }
-
-            if (!s_settings.ContainsKey(name))
-            {
-                throw new ArgumentException(name.Length == 0 ? "a setting of a connection string has the form name=value"
-                    : $"a connection string has no setting \"{name}\"; there are {string.Join(", ", s_settings.Keys)}");
-            }
-
-            Set(settings, name, Unquote(part[(equals + 1)..].Trim()), "the connection string");
+            string name = ReadName(ref rest) ?? (settings.Endpoints is null ? "endpoints"
+                : throw new ArgumentException("a setting of a connection string has the form name=value"));
+            Set(settings, name, ReadValue(ref rest, name), "the connection string");
         }
 
         return settings;
@@ -89,30 +98,55 @@ internal static class ConnectionString
         }
     }
 
-    private static string[] Endpoints(string text) => text.Split(',',
-        StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
+    /// <summary>Refuses a setting among the endpoints, because errors and logs show those, and it may be the password.</summary>
+    private static string[] Endpoints(string text) => StraySetting().IsMatch(text)
+        ? throw new FormatException("followed by a semicolon before the next setting")
+        : text.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries);
 
-    /// <summary>Splits the text at semicolons, except at those in double quotes.</summary>
-    private static IEnumerable<string> Split(string text)
+    /// <summary>Takes a known name and its equals sign from the start of the text. Returns null if there is no name.</summary>
+    private static string? ReadName(ref ReadOnlySpan<char> text)
     {
-        int start = 0;
-        bool isQuoted = false;
-        for (int index = 0; index <= text.Length; index++)
+        if (Take(ref text, Name()) is not { } found)
         {
-            if (index == text.Length || (text[index] == ';' && !isQuoted))
-            {
-                yield return text[start..index].Trim();
-                start = index + 1;
-            }
-            else if (text[index] == '"')
-            {
-                isQuoted = !isQuoted;
-            }
+            return null;
         }
+
+        string name = found[..^1].TrimEnd();
+        return s_settings.ContainsKey(name) ? name : throw new ArgumentException(
+            $"a connection string has no setting \"{name}\"; there are {string.Join(", ", s_settings.Keys)}");
     }
 
-    private static string Unquote(string value) => value.Length >= 2 && value[0] == '"' && value[^1] == '"'
-        ? value[1..^1].Replace("\"\"", "\"", StringComparison.Ordinal) : value;
+    /// <summary>Takes a value from the start of the text. A quotation mark is special only as its first character.</summary>
+    private static string ReadValue(ref ReadOnlySpan<char> text, string name)
+    {
+        text = text.TrimStart();
+        if (text is ['"' or '\'', ..])
+        {
+            return Take(ref text, Quoted()) is { } quoted && text.TrimStart() is [] or [';', ..] ? Unquote(quoted)
+                : throw new ArgumentException($"the setting \"{name}\" of the connection string begins with a quotation mark, "
+                    + "so it must end with that mark, and have it doubled in between");
+        }
+
+        ReadOnlySpan<char> value = text.IndexOf(';') is >= 0 and int end ? text[..end] : text;
+        text = text[value.Length..];
+        return value.TrimEnd().ToString();
+    }
+
+    private static string? Take(ref ReadOnlySpan<char> text, Regex start)
+    {
+        Regex.ValueMatchEnumerator matches = start.EnumerateMatches(text);
+        if (!matches.MoveNext())
+        {
+            return null;
+        }
+
+        string taken = text[..matches.Current.Length].ToString();
+        text = text[taken.Length..];
+        return taken;
+    }
+
+    private static string Unquote(string value) =>
+        value[1..^1].Replace(new string(value[0], 2), value[..1], StringComparison.Ordinal);
 
     private static bool Truth(string value) =>
         bool.TryParse(value, out bool truth) ? truth : throw new FormatException("true or false");

@@ -211,7 +211,8 @@ public sealed record EtcdClientOptions
     /// <summary>
     /// Parses a connection string such as <c>http://a:2379,http://b:2379;user=app;password=secret;callTimeout=2s</c>. It begins
     /// with the endpoints, separated by commas. The settings follow, separated by semicolons. They have the names of the
-    /// properties of <see cref="EtcdClientSettings"/>. Put a value that contains a semicolon in double quotes.
+    /// properties of <see cref="EtcdClientSettings"/>. A value may be in single or double quotes, within which that mark is
+    /// doubled. It needs them if it has a semicolon, begins with a quotation mark, or has white space at either end.
     /// </summary>
     /// <exception cref="ArgumentException">A setting is unknown or malformed.</exception>
     public static EtcdClientOptions Parse(string connectionString) => ConnectionString.Parse(connectionString).ToOptions();
