@@ -37,17 +37,18 @@ internal sealed partial class SettingsParser(ILogger logger)
         {
             string name = System.Text.Encoding.UTF8.GetString(key.Memory.Span[prefixLength..]);
             Parsed? before = _parsed.GetValueOrDefault(key);
-            if ((!isWhole && name is not ("" or ['/' or ':', ..])) || before?.Text == pair?.ValueText)
+            string? text = pair is null ? null : FileText.Decode(pair.Value.Span);
+            if ((!isWhole && name is not ("" or ['/' or ':', ..])) || before?.Text == text)
             {
                 continue;
             }
 
             removed.AddRange(before?.EntriesOf(key) ?? []);
             _parsed.Remove(key);
-            if (pair is not null)
+            if (text is not null)
             {
                 string[] sections = name.Split(['/', ':'], StringSplitOptions.RemoveEmptyEntries);
-                _parsed[key] = Parse(pair, string.Join(ConfigurationPath.KeyDelimiter, sections), before);
+                _parsed[key] = Parse(key, text, string.Join(ConfigurationPath.KeyDelimiter, sections), before);
                 added.AddRange(_parsed[key].EntriesOf(key));
             }
         }
@@ -56,9 +57,9 @@ internal sealed partial class SettingsParser(ILogger logger)
         return (removed, added);
     }
 
-    private Parsed Parse(EtcdPair pair, string name, Parsed? before)
+    private Parsed Parse(EtcdBytes key, string text, string name, Parsed? before)
     {
-        string text = pair.ValueText, trimmed = FileText.Decode(pair.Value.Span).Trim();
+        string trimmed = text.Trim();
         if (trimmed is ['{' or '[', ..] or [.., '}' or ']'] || (before is { IsJson: true } && JsonRemains().IsMatch(trimmed)))
         {
             try
@@ -72,7 +73,7 @@ internal sealed partial class SettingsParser(ILogger logger)
             {
                 if (before is { IsJson: true })
                 {
-                    LogMalformed(pair.KeyText, "its last valid settings stay", LineOf(error));
+                    LogMalformed(key.ToString(), "its last valid settings stay", LineOf(error));
                     return before with { Text = text };
                 }
 
@@ -80,7 +81,7 @@ internal sealed partial class SettingsParser(ILogger logger)
                 // brackets too.
                 if (JsonStart().IsMatch(trimmed))
                 {
-                    LogMalformed(pair.KeyText, "it is taken as text", LineOf(error));
+                    LogMalformed(key.ToString(), "it is taken as text", LineOf(error));
                 }
             }
         }

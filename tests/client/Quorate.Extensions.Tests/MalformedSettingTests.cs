@@ -50,6 +50,25 @@ public sealed class MalformedSettingTests
         Assert.Equal((value, errors), (settings["Shop"], Errors));
     }
 
+    /// <summary>Read as UTF-8, both signs are an invalid byte and a zero, so the two values would look alike.</summary>
+    [Theory]
+    [InlineData("""{ "Sign": "£" }""", "Shop:Sign")]
+    [InlineData("£", "Shop")]
+    public async Task A_value_in_UTF16_is_read_and_so_is_its_change(string value, string name)
+    {
+        static byte[] Saved(string text) => System.Text.Encoding.Unicode.GetBytes($"\ufeff{text}");
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        await etcd.Client.PutAsync("s/Shop", Saved(value));
+        using ConfigurationRoot settings = Load(etcd);
+        Assert.Equal("£", settings[name]);
+
+        await etcd.Client.PutAsync("s/Shop", Saved(value.Replace('£', '¥')));
+        await etcd.Client.PutAsync("s/Mark", "1");
+        await Eventually.HoldsAsync(() => settings["Mark"] == "1");
+
+        Assert.Equal("¥", settings[name]);
+    }
+
     private ConfigurationRoot Load(EtcdTestCluster etcd) =>
         (ConfigurationRoot)new ConfigurationBuilder().AddEtcd("s/", etcd.Client.Options with { LoggerFactory = _logs }).Build();
 }
