@@ -8,6 +8,12 @@ namespace Quorate.CommandLine;
 /// </summary>
 internal sealed class EscapingWriter : TextWriter
 {
+    /// <summary>
+    /// The encoding for the wrapped writer. Messages quote input, whose invalid bytes <see cref="GoText.FromBytes"/> keeps as
+    /// lone surrogates. This writes U+FFFD for them, where the default of a <see cref="StreamWriter"/> throws.
+    /// </summary>
+    public static readonly Encoding Utf8 = new UTF8Encoding(encoderShouldEmitUTF8Identifier: false);
+
     private static TextWriter? s_rawError;
 
     private readonly TextWriter _output;
@@ -22,7 +28,7 @@ internal sealed class EscapingWriter : TextWriter
     /// <summary>Makes <see cref="Console.Error"/> escape its text, and write it as UTF-8.</summary>
     public static void WrapStandardError()
     {
-        s_rawError = Synchronized(new StreamWriter(Console.OpenStandardError()) { AutoFlush = true });
+        s_rawError = Synchronized(new StreamWriter(Console.OpenStandardError(), Utf8) { AutoFlush = true });
         Console.SetError(new EscapingWriter(s_rawError));
     }
 

@@ -80,7 +80,8 @@ internal static class ProgramHost
         return mayBeService ? WindowsService.Run(program) : program();
     }
 
-    private static void TryConsole(Action action)
+    /// <summary>Uses the console, and ignores an I/O error.</summary>
+    public static void TryConsole(Action action)
     {
         try
         {

@@ -2,6 +2,11 @@ using System.Collections;
 using Quorate.CommandLine;
 using Quorate.Etcdctl;
 
+if (args is [CommandGuard.Argument, string grace])
+{
+    return CommandGuard.Run(grace);
+}
+
 return ProgramHost.Run(() => RunAsync().GetAwaiter().GetResult(), mayBeService: false);
 
 Task<int> RunAsync() => CtlProgram.RunAsync(ProgramArguments.Exact(args), Environment.GetEnvironmentVariables()

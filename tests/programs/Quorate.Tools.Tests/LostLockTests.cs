@@ -1,4 +1,6 @@
+using System.Globalization;
 using Quorate.Client;
+using Quorate.CommandLine;
 using Quorate.Etcdctl.Commands;
 using Quorate.Testing;
 
@@ -6,7 +8,7 @@ namespace Quorate.Tools.Tests;
 
 /// <summary>What "etcdctl lock" does if it loses the lock while its command runs.</summary>
 [Collection("console")]
-[LinuxOnly]
+[NotOnWindows]
 public sealed class LostLockTests : IDisposable
 {
     private const string Lost = "Error: lock lost while the command was running";
@@ -45,8 +47,8 @@ public sealed class LostLockTests : IDisposable
         Assert.Contains(Lost, error);
         Assert.Matches("--ttl.*--kill-on-loss=false", error);
         Assert.Contains("Error: signal: terminated", error);
-        string step = (await File.ReadAllTextAsync(Marker)).Trim();
-        await Eventually.HoldsAsync(() => !Directory.Exists($"/proc/{step}/cwd"));
+        int step = int.Parse(await File.ReadAllTextAsync(Marker), CultureInfo.InvariantCulture);
+        await Eventually.HoldsAsync(() => !ProcessTable.IsRunning(step));
     }
 
     [Fact]

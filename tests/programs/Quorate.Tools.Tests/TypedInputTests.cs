@@ -1,3 +1,4 @@
+using System.IO.Pipelines;
 using System.Text;
 using Quorate.Protocol;
 
@@ -24,6 +25,7 @@ public sealed class TypedInputTests : IAsyncLifetime
     [InlineData("put k v # don't use --lease=zz", "put|k|v")]
     [InlineData("put #k #fff #white", "put|#k|#fff")]
     [InlineData("put --lease 0 k #", "put|k|#")]
+    [InlineData("put k v \"\"", "put|k|v")]
     [InlineData("# a remark\ndel k # it is old", "del|k|")]
     [InlineData("del #a '#z' --range", "del|#a|#z")]
     [InlineData("del ! \"#\" --range", "del|!|#")]
@@ -66,6 +68,8 @@ public sealed class TypedInputTests : IAsyncLifetime
 
     [Theory]
     [InlineData("put k hello world")]
+    [InlineData("put k  v")]
+    [InlineData("put k v  w")]
     [InlineData("get a b c")]
     [InlineData("watch a b c")]
     [InlineData("role grant-permission r read /a /m /z")]
@@ -75,6 +79,58 @@ public sealed class TypedInputTests : IAsyncLifetime
         (int code, string output, string error) = await RunAsync(line, "");
         Assert.Contains("one argument too many", error);
         Assert.Equal((128, ""), (code, output));
+    }
+
+    [Fact]
+    public async Task An_empty_surplus_argument_is_accepted()
+    {
+        Assert.Equal((0, "OK\n", ""), await InProcessEtcdctl.RunAsync([$"--endpoints={_server.Endpoint}", "put", "k", "v", ""]));
+        Assert.Equal("v", Assert.Single(_etcd.Puts).Value.ToStringUtf8());
+    }
+
+    [Theory]
+    [InlineData("utf-8")]
+    [InlineData("utf-16LE")]
+    [InlineData("utf-16BE")]
+    public async Task A_file_with_a_byte_order_mark_gives_the_same_transaction_and_password(string name)
+    {
+        var encoding = Encoding.GetEncoding(name);
+        async Task SendAsync(string line, string text) =>
+            Assert.Equal(0, (await RunAsync(line, new MemoryStream(encoding.GetBytes($"\ufeff{text}")))).Code);
+
+        await SendAsync("txn", "mod(\"a\") = \"0\"\r\n\r\nput city Zürich上\r\n\r\n\r\n");
+        await SendAsync("user add ann --interactive=false", "grün\r\n");
+        await SendAsync("user add bob", "grün\r\n\ufeffgrün\r\n");
+
+        TxnRequest sent = Assert.Single(_etcd.Transactions);
+        Assert.Equal(("a", "Zürich上"),
+            (Assert.Single(sent.Compare).Key.ToStringUtf8(), Assert.Single(sent.Success).RequestPut.Value.ToStringUtf8()));
+        Assert.Equal(["grün", "grün"], _etcd.Passwords);
+    }
+
+    [Fact]
+    public async Task A_value_keeps_bytes_that_look_like_a_byte_order_mark()
+    {
+        byte[] value = [0xff, 0xfe, 0xef, 0xbb, 0xbf, 0xfc];
+        await RunAsync("put k", new MemoryStream(value));
+        await RunAsync("txn", new MemoryStream([.. "\nput k "u8, .. value, .. "\n\n\n"u8]));
+
+        Assert.Equal(value, Assert.Single(_etcd.Puts).Value.ToByteArray());
+        Assert.Equal(value, Assert.Single(Assert.Single(_etcd.Transactions).Success).RequestPut.Value.ToByteArray());
+    }
+
+    [Fact]
+    public async Task A_transaction_whose_input_stays_open_is_not_sent_and_ends_with_the_timeout()
+    {
+        var pipe = new Pipe();
+        await pipe.Writer.WriteAsync("\nput k v\n\n\n"u8.ToArray());
+
+        (int code, _, string error) =
+            await RunAsync("txn --command-timeout=10ms", pipe.Reader.AsStream()).WaitAsync(TimeSpan.FromMinutes(1));
+        await pipe.Writer.CompleteAsync();
+
+        Assert.Equal((3, 0), (code, _etcd.Transactions.Count));
+        Assert.Matches("nothing was sent.*--interactive", error);
     }
 
     [Fact]
@@ -96,5 +152,8 @@ public sealed class TypedInputTests : IAsyncLifetime
     }
 
     private Task<(int Code, string Output, string Error)> RunAsync(string line, string input) =>
+        InProcessEtcdctl.RunAsync([$"--endpoints={_server.Endpoint}", .. line.Split(' ')], input);
+
+    private Task<(int Code, string Output, string Error)> RunAsync(string line, Stream input) =>
         InProcessEtcdctl.RunAsync([$"--endpoints={_server.Endpoint}", .. line.Split(' ')], input);
 }

@@ -75,11 +75,14 @@ internal static class KeyCommands
             s_fromKey.WithHelp("Delete the given key and all keys after it, in byte order"), s_range,
             s_prevKv.WithHelp("Also print the deleted keys with their values"));
 
+    /// <summary>Whether etcd would drop text. An empty argument, as from an unset "$option" of a script, has none.</summary>
+    public static bool HasSurplus(IReadOnlyList<string> arguments, int most) => arguments.Skip(most).Any(each => each.Length > 0);
+
     /// <summary>Throws where etcd would drop arguments. It quotes none, because they may be parts of a secret.</summary>
     public static void RefuseSurplus(IReadOnlyList<string> arguments, int most,
         string advice = "give one key, or the key and the end of a range")
     {
-        if (arguments.Count > most)
+        if (HasSurplus(arguments, most))
         {
             throw CommandException.BadArguments($"there is at least one argument too many: {advice}");
         }

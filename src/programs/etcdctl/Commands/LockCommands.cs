@@ -15,8 +15,8 @@ internal static class LockCommands
 
     private static readonly Flag<long> s_ttl = Flag.Seconds("ttl", 10, "TTL of the lease that holds the lock, in seconds");
     private static readonly Flag<bool> s_killOnLoss = Flag.Boolean("kill-on-loss",
-        "End the command if the lock is lost or about to expire: SIGTERM, then SIGKILL after a tenth of the TTL (at most 10s). "
-        + "An outage shorter than half the TTL ends no command", initial: true);
+        "End the command if the lock is lost or about to expire, and on Linux if etcdctl is killed: SIGTERM, then SIGKILL after "
+        + "a tenth of the TTL (at most 10s). An outage shorter than half the TTL ends no command", initial: true);
     private static readonly Flag<bool> s_listen = Flag.Boolean("listen",
         "Do not campaign; print each new leader of the election", 'l');
 
@@ -32,7 +32,8 @@ internal static class LockCommands
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("lock", "<lockname> [exec-command arg1 arg2 ...]",
-            "Acquires a named lock, and holds it while a command runs or until etcdctl is stopped",
+            "Acquires a named lock, and holds it while a command runs or until etcdctl is stopped. SIGTERM is passed to the "
+            + "command and its descendants, and the lock is held until they have ended",
             "etcdctl lock build -- make all",
             flags => flags.Add(s_ttl, s_killOnLoss), LockAsync),
         new("elect", "<election-name> [proposal]", "Campaigns in a leader election, or observes the election",
@@ -169,14 +170,15 @@ internal static class LockCommands
     {
         using var stop = new CancellationTokenSource();
 
-        // A hangup may reach only this process. If that ended, the command would outlive the lock. One that has
-        // got the signal too has some time to clean up.
-        using PosixSignalRegistration hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
-        {
-            signal.Cancel = true;
-            stop.CancelAfter(s_longestGrace);
-        });
-        Task<int> command = ExecuteAsync(context, held, stop.Token);
+        // Whether a hangup ends the command is up to the command. This process must stay either way, to hold the lock.
+        using PosixSignalRegistration hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true);
+
+        // With --kill-on-loss, a lease that cannot be renewed counts as lost a fifth of its TTL before it can expire. The child
+        // gets at most half of that time to react to SIGTERM, so that it is killed before the lease expires. SIGINT is not passed
+        // on, because a terminal sends it to the child too.
+        bool kills = context.Flags.Get(s_killOnLoss);
+        TimeSpan grace = held.Ttl / 10 < s_longestGrace ? held.Ttl / 10 : s_longestGrace;
+        Task<int> command = ExecuteAsync(context, held, new StopRules(grace, IsGuarded: kills, signals.Terminated, stop.Token));
         await WatchLeaseAsync(command, held).ConfigureAwait(false);
 
         // If the lock is not known to be lost, the child has ended. Releasing the lock then also finds a loss that no watch or
@@ -186,7 +188,6 @@ internal static class LockCommands
             return await command.ConfigureAwait(false);
         }
 
-        bool kills = context.Flags.Get(s_killOnLoss);
         string advice = (command.IsCompleted, kills) switch
         {
             (true, _) => "",
@@ -195,7 +196,7 @@ internal static class LockCommands
             _ => $"; it continues without the lock, because of --{s_killOnLoss.Name}=false",
         };
         Task stopping = kills ? stop.CancelAsync() : Task.CompletedTask;
-        await Console.Error.WriteLineAsync(LostText + advice).ConfigureAwait(false);
+        Report(LostText + advice);
         await stopping.ConfigureAwait(false);
         return await command.ConfigureAwait(false) is not ExitCodes.Success and int code ? code : ExitCodes.Error;
     }
@@ -207,14 +208,13 @@ internal static class LockCommands
         await held.WaitWhileRenewedAsync(ended).ConfigureAwait(false);
         if (!ended.IsCompleted)
         {
-            await Console.Error.WriteLineAsync("Warning: the lock may be lost, because no member has renewed its lease in time")
-                .ConfigureAwait(false);
+            Report("Warning: the lock may be lost, because no member has renewed its lease in time");
         }
 
         await ended.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    private static async Task<int> ExecuteAsync(CtlContext context, HeldLockOrLeadership held, CancellationToken stop)
+    private static async Task<int> ExecuteAsync(CtlContext context, HeldLockOrLeadership held, StopRules rules)
     {
         // These replace the variables of an outer lock, whose revision is no fencing token for this one.
         var variables = new Dictionary<string, string>
@@ -223,16 +223,16 @@ internal static class LockCommands
             ["ETCD_LOCK_REV"] = $"{held.Revision}",
         };
 
-        // With --kill-on-loss, a lease that cannot be renewed counts as lost a fifth of its TTL before it can expire. The child
-        // gets at most half of that time to react to SIGTERM, so that it is killed before the lease expires.
-        TimeSpan grace = held.Ttl / 10 < s_longestGrace ? held.Ttl / 10 : s_longestGrace;
-        (int code, string? problem) = await Task.Run(() => ChildProcess.Run([.. context.Arguments.Skip(1)], variables,
-            hasInput: true, grace, stop), CancellationToken.None).ConfigureAwait(false);
+        (int code, string? problem) =
+            await ChildProcess.RunAsync([.. context.Arguments.Skip(1)], variables, rules).ConfigureAwait(false);
         if (problem is not null)
         {
-            await Console.Error.WriteLineAsync($"Error: {problem}").ConfigureAwait(false);
+            Report($"Error: {problem}");
         }
 
         return code;
     }
+
+    /// <summary>Prints a line if it can. The terminal may have closed, which is no reason to give up the lock.</summary>
+    private static void Report(string line) => ProgramHost.TryConsole(() => Console.Error.WriteLine(line));
 }

@@ -49,7 +49,7 @@ internal static class PrefixCommands
     private static async Task<int> RunAsync(CtlContext context, Func<PrefixCommandContext, Task<int>> run)
     {
         using var progress = new ConsoleProgress(Console.Error.WriteLine);
-        await using var output = new StreamWriter(Printer.Output, leaveOpen: true);
+        await using var output = new StreamWriter(Printer.Output, EscapingWriter.Utf8, leaveOpen: true);
         using StreamReader? keyboard = Input.IsTerminal ? new StreamReader(Input.Source, leaveOpen: true) : null;
         return await run(new PrefixCommandContext("etcdctl", context.Flags, context.Arguments,
             new(new EscapingWriter(output), Console.Error, keyboard, progress)

@@ -10,6 +10,9 @@ namespace Quorate.Etcdctl.Commands;
 /// <summary>The command "txn". It reads its comparisons and requests from standard input (spec 07 §7.4).</summary>
 internal static class TxnCommand
 {
+    private const string OpenInputAdvice = "close it, or pass --interactive to send the transaction at its third empty line";
+
+    private static readonly TimeSpan s_adviceDelay = TimeSpan.FromSeconds(2);
     private static readonly Flag<bool> s_interactive = Flag.Boolean("interactive",
         "Prompt for each part of the transaction: the comparisons, the success requests and the failure requests. As on a "
         + "terminal, the transaction is sent at the third empty line, and not at the end of the input", 'i');
@@ -45,7 +48,7 @@ internal static class TxnCommand
         request.Failure.AddRange(Section(ParseRequest));
         if (!prompts && !Input.IsTerminal)
         {
-            RequireEndOfInput();
+            await WaitForEndOfInputAsync(CtlCommand.ExplicitTimeout(context.Flags)).ConfigureAwait(false);
         }
 
         TxnResponse response = await client.CallAsync((calls, options) =>
@@ -80,6 +83,30 @@ internal static class TxnCommand
     }
 
     private static bool IsEmptyOrComment(string text) => text.AsSpan().TrimStart() is [] or ['#', ..];
+
+    /// <summary>
+    /// Waits until the input has ended. A pause proves nothing: the rest of the transaction may still follow a stray empty line.
+    /// </summary>
+    /// <param name="limit">Null to wait without a limit.</param>
+    private static async Task WaitForEndOfInputAsync(TimeSpan? limit)
+    {
+        Task ended = Task.Run(RequireEndOfInput).WaitAsync(limit ?? Timeout.InfiniteTimeSpan);
+        await ended.WaitAsync(s_adviceDelay).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!ended.IsCompleted)
+        {
+            await Console.Error.WriteLineAsync($"Waiting for the end of the input: {OpenInputAdvice}").ConfigureAwait(false);
+        }
+
+        try
+        {
+            await ended.ConfigureAwait(false);
+        }
+        catch (TimeoutException)
+        {
+            throw new CommandException(ExitCodes.InvalidInput,
+                $"nothing was sent, because the input did not end within --command-timeout: {OpenInputAdvice}");
+        }
+    }
 
     /// <summary>Reads the rest of the input, and throws an error if it has more than empty lines and comments.</summary>
     private static void RequireEndOfInput()
@@ -226,7 +253,7 @@ internal static class TxnCommand
                 var (_, _, given) => given.Count > 1,
             });
         (string command, FlagSet flags, IReadOnlyList<string> arguments) = ParseWords(line, words);
-        if (arguments.Count > 2)
+        if (KeyCommands.HasSurplus(arguments, 2))
         {
             throw new CommandException(ExitCodes.InvalidInput, $"invalid txn request: {line} ({command} takes at most two "
                 + "arguments; quote a key or value that has spaces, and escape the quotes within it)");

@@ -161,7 +161,7 @@ internal static class WatchCommand
 
             KeyCommands.RefuseSurplus(before, 2);
             key = before[0];
-            end = before.Length == 2 ? before[1] : "";
+            end = before.Length > 1 ? before[1] : "";
         }
 
         var request = new WatchCreateRequest

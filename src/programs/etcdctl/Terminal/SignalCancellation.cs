@@ -10,11 +10,15 @@ namespace Quorate.Etcdctl.Terminal;
 internal sealed class SignalCancellation : IDisposable
 {
     private readonly CancellationTokenSource _received = new();
+    private readonly CancellationTokenSource _terminated = new();
     private readonly StopSignals _signals;
 
     public SignalCancellation() => _signals = new StopSignals(Handle);
 
     public CancellationToken Token => _received.Token;
+
+    /// <summary>Like <see cref="Token"/>, but only for SIGTERM.</summary>
+    public CancellationToken Terminated => _terminated.Token;
 
     /// <summary>
     /// Whether later signals leave the process running too. "lock" needs that, or its child process could outlive the lock.
@@ -25,11 +29,17 @@ internal sealed class SignalCancellation : IDisposable
     {
         _signals.Dispose();
         _received.Dispose();
+        _terminated.Dispose();
     }
 
     private void Handle(PosixSignalContext signal)
     {
         signal.Cancel = SwallowsAll || !_received.IsCancellationRequested;
+        if (signal.Signal == PosixSignal.SIGTERM)
+        {
+            _ = _terminated.CancelAsync();
+        }
+
         _received.Cancel();
     }
 }

@@ -20,9 +20,10 @@ public sealed class RecipeInteropTests
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);
 
         // The script sends SIGTERM to its parent, "etcdctl lock", three times. After each signal it runs "etcdctl get", which
-        // gives the parent time to handle the signal.
+        // gives the parent time to handle the signal. The script ignores the SIGTERM that is passed on to them.
         string[] ctl = ["--endpoints", cluster.Members[0].Host.ClientUrl];
-        string script = $"for i in 1 2 3; do kill $PPID; '{Programs.Etcdctl}' {string.Join(' ', ctl)} get x; done; exit 7";
+        string script =
+            $"trap '' TERM; for i in 1 2 3; do kill $PPID; '{Programs.Etcdctl}' {string.Join(' ', ctl)} get x; done; exit 7";
         await using RunningProgram holder =
             RunningProgram.Start(Programs.Etcdctl, [.. ctl, "lock", "door", "--", "sh", "-c", script]);
         Assert.Equal(7, await holder.ExitAsync());

@@ -61,6 +61,28 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
         Assert.Equal("OK\n\\x62\\x79\\x74\\x65\\x73\\xff\\x01\n\\x80\n", command.Output);
     }
 
+    [Theory]
+    [InlineData("printf '\\nptu city Z\\374rich\\n\\n\\n' | etcdctl txn", 3)]
+    [InlineData("\"$utl\" snapshot status $'Z\\374rich'", 1)]
+    public async Task An_error_can_quote_input_that_is_not_valid_UTF8(string line, int code)
+    {
+        Command command = await member.TypeAsync($"utl='{Programs.Etcdutl}'; {line}");
+        Assert.Matches("Error: .*Z\ufffdrich", command.Error);
+        Assert.Equal(code, command.ExitCode);
+    }
+
+    /// <summary>The writer keeps the pipe open until the advice has appeared in a file.</summary>
+    [Fact]
+    public async Task Txn_names_the_interactive_flag_while_its_input_stays_open_and_runs_at_its_end()
+    {
+        Command command = await member.TypeAsync("""
+            log=$(mktemp)
+            { printf '\nput piped 1\n\n\n'; for _ in $(seq 600); do [ -s $log ] || sleep 0.1; done; } | etcdctl txn 2> $log
+            cat $log; rm $log
+            """);
+        Assert.Matches("^SUCCESS\n\nOK\nWaiting for the end of the input: .*--interactive", command.Output);
+    }
+
     [Fact]
     public async Task Etcdctl_watch_runs_the_given_child_command_for_each_event()
     {
@@ -94,18 +116,6 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
         Assert.Contains("in\n", second.Output, StringComparison.Ordinal);
         Assert.Contains("Error: exit status 7\n", second.Output, StringComparison.Ordinal);
         await member.Ctl.UntilAsync(output => output.Length == 0, "get", "door/", "--prefix", "--keys-only");
-    }
-
-    [Fact]
-    public async Task A_hangup_of_etcdctl_lock_ends_its_command_and_releases_the_lock()
-    {
-        await using RunningProgram holder = member.Start("lock", "--ttl=600", "gate", "--", "sh", "-c", "echo in; sleep 600");
-        await holder.PrintedAsync("in\n");
-
-        holder.Signal(1);
-
-        Assert.Equal(255, await holder.ExitAsync());
-        Assert.Equal("", await member.Ctl.RunAsync("get", "gate/", "--prefix", "--keys-only"));
     }
 
     [Fact]

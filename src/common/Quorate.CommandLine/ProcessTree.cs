@@ -1,0 +1,61 @@
+using System.Diagnostics;
+
+namespace Quorate.CommandLine;
+
+/// <summary>
+/// Ends Unix processes together with their descendants, because a shell passes no signal on to the step that it runs. A process
+/// group of their own would be simpler, but would cut them off from the terminal.
+/// </summary>
+/// <param name="found">Gets the running processes after each search.</param>
+internal sealed class ProcessTree(IEnumerable<int> roots, Action<IReadOnlyList<int>>? found = null)
+{
+    private static readonly TimeSpan s_shortestPause = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan s_longestPause = TimeSpan.FromMilliseconds(500);
+
+    private List<int> _processes = [.. roots];
+
+    /// <summary>If this process adopts the orphans of the tree, the <see cref="ProcessTable.StartOf"/> of its root.</summary>
+    public long? AdoptedSince { get; init; }
+
+    /// <summary>
+    /// Sends SIGTERM, and waits until the processes have ended. Those that they start to clean up are only waited for.
+    /// </summary>
+    /// <param name="kill">Starts the grace period. Processes that outlast it get SIGKILL, and are not waited for.</param>
+    public async Task EndAsync(TimeSpan grace, CancellationToken kill)
+    {
+        using var expired = new CancellationTokenSource();
+        using CancellationTokenRegistration killing = kill.Register(() => expired.CancelAfter(grace));
+        long start = Stopwatch.GetTimestamp();
+        Search();
+        _processes.ForEach(process => UnixProcess.Signal(process, UnixProcess.Terminate));
+        while (_processes.Count > 0 && !expired.IsCancellationRequested)
+        {
+            // On Linux, a search reads a file for each process of the machine, so a long wait searches less often.
+            long pause = Math.Clamp(Stopwatch.GetElapsedTime(start).Ticks / 10, s_shortestPause.Ticks, s_longestPause.Ticks);
+            await Task.Delay(TimeSpan.FromTicks(pause), expired.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            Search();
+        }
+
+        _processes.ForEach(process => UnixProcess.Signal(process, UnixProcess.Kill));
+    }
+
+    /// <summary>
+    /// Drops the processes that have ended, whose ids may be reused, and adds the descendants of the others. Parents come first
+    /// in the list and so get their signal first, so that a script cannot start its next step when the current one is ended.
+    /// </summary>
+    private void Search()
+    {
+        // The table is read second, so that it has the orphans of every process that is dropped.
+        List<int> running = [.. _processes.Where(ProcessTable.IsRunning)];
+        var table = new ProcessTable();
+        HashSet<int> seen = [.. running];
+        running.AddRange(AdoptedSince is { } start ? table.OrphansSince(start).Where(seen.Add) : []);
+        for (int index = 0; index < running.Count; index++)
+        {
+            running.AddRange(table.ChildrenOf(running[index]).Where(seen.Add));
+        }
+
+        _processes = running;
+        found?.Invoke(running);
+    }
+}
