@@ -15,7 +15,9 @@ import io.netty.util.concurrent.DefaultThreadFactory;
 import java.io.File;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
@@ -26,7 +28,6 @@ final class Application {
     private static final CallOptions WAIT = CallOptions.DEFAULT.withWaitForReady();
     private static Channel anonymous;
     private static volatile Channel channel;
-    private static volatile long nextRevision;
 
     public static void main(String[] args) throws IOException {
         var tls = SslContextBuilder.forClient().trustManager(new File("ca.pem"))
@@ -38,9 +39,11 @@ final class Application {
         long lease = number(call("etcdserverpb.Lease/LeaseGrant", message(20L)), 2);
         call("v3lockpb.Lock/Lock", message("/locks/" + args[0], lease));
         System.out.println("locked");
-        keepOpen("lost", () -> stream("etcdserverpb.Lease/LeaseKeepAlive", message(lease), 5, Application::onRenewal));
-        keepOpen("ended", () ->
-            stream("etcdserverpb.Watch/Watch", message(message("/busy", "", nextRevision)), 86400, Application::onEvents));
+        start(() -> keepOpen("lost",
+            () -> stream("etcdserverpb.Lease/LeaseKeepAlive", message(lease), 5, Application::onRenewal)));
+        start(() -> watch("/busy", "event 0", "ended"));
+        start(() -> repeat(() -> watch("/idle", "idle", "idle stopped")));
+        start(() -> repeat(() -> awaitLock("/election/" + args[0], lease)));
 
         String key = "/keys/" + args[0];
         for (int round = 0; round < 100000; round++) {
@@ -79,20 +82,47 @@ final class Application {
         }
     }
 
-    private static void onEvents(UnknownFieldSet response) {
-        if (number(response, 4) != 0) {
-            System.out.println("ended " + bytes(response, 6).toStringUtf8());
+    private static void start(Runnable work) {
+        new Thread(work).start();
+    }
+
+    private static void repeat(Runnable work) {
+        for (int round = 0; round < 100000; round++) {
+            work.run();
+            LockSupport.parkNanos(200_000_000);
         }
-        for (ByteString event : response.getField(11).getLengthDelimitedList()) {
-            UnknownFieldSet pair = child(parse(event), 2);
-            nextRevision = number(pair, 3) + 1;
-            System.out.println("event 0 " + number(pair, 4));
+    }
+
+    private static void watch(String key, String word, String lastWord) {
+        var next = new AtomicLong();
+        keepOpen(lastWord, () -> stream("etcdserverpb.Watch/Watch", message(message(key, "", next.get())), 86400, response -> {
+            if (number(response, 4) != 0) {
+                // gRPC cancels a call whose listener throws.
+                throw new IllegalStateException("the server has canceled the watch: " + bytes(response, 6).toStringUtf8());
+            }
+            for (ByteString event : response.getField(11).getLengthDelimitedList()) {
+                UnknownFieldSet pair = child(parse(event), 2);
+                next.set(number(pair, 3) + 1);
+                System.out.println(word + " " + number(pair, 4));
+            }
+        }));
+    }
+
+    private static void awaitLock(String name, long lease) {
+        try {
+            var held = call("v3lockpb.Lock/Lock", message(name, lease), 86400);
+            System.out.println("acquired");
+            call("v3lockpb.Lock/Unlock", message(bytes(held, 2).toStringUtf8()));
+        } catch (StatusRuntimeException error) {
+            if (error.getStatus().getCode() != Status.Code.UNAVAILABLE) {
+                System.out.println("wait stopped " + error.getMessage());
+            }
         }
     }
 
     private static void logIn() {
         try {
-            var response = callOnce(anonymous, "etcdserverpb.Auth/Authenticate", message("app", "secret"));
+            var response = callOnce(anonymous, "etcdserverpb.Auth/Authenticate", message("app", "secret"), 30);
             var headers = new Metadata();
             headers.put(Metadata.Key.of("token", Metadata.ASCII_STRING_MARSHALLER), bytes(response, 2).toStringUtf8());
             channel = ClientInterceptors.intercept(anonymous, MetadataUtils.newAttachHeadersInterceptor(headers));
@@ -104,35 +134,37 @@ final class Application {
     }
 
     private static UnknownFieldSet call(String name, UnknownFieldSet request) {
+        return call(name, request, 30);
+    }
+
+    private static UnknownFieldSet call(String name, UnknownFieldSet request, int seconds) {
         try {
-            return callOnce(channel, name, request);
+            return callOnce(channel, name, request, seconds);
         } catch (StatusRuntimeException error) {
             if (!error.getMessage().matches(".*(invalid auth token|user name is empty)")) {
                 throw error;
             }
             logIn();
-            return callOnce(channel, name, request);
+            return callOnce(channel, name, request, seconds);
         }
     }
 
-    private static UnknownFieldSet callOnce(Channel through, String name, UnknownFieldSet request) {
-        return ClientCalls.blockingUnaryCall(through, method(name), WAIT.withDeadlineAfter(30, SECONDS), request);
+    private static UnknownFieldSet callOnce(Channel through, String name, UnknownFieldSet request, int seconds) {
+        return ClientCalls.blockingUnaryCall(through, method(name), WAIT.withDeadlineAfter(seconds, SECONDS), request);
     }
 
     private static void keepOpen(String lastWord, Supplier<Status> stream) {
-        new Thread(() -> {
-            Status status = Status.UNAVAILABLE;
-            for (int attempt = 0; attempt < 1000 && status.getCode() == Status.Code.UNAVAILABLE; attempt++) {
-                LockSupport.parkNanos(200_000_000);
-                try {
-                    logIn();
-                    status = stream.get();
-                } catch (StatusRuntimeException error) {
-                    status = error.getStatus();
-                }
+        Status status = Status.UNAVAILABLE;
+        for (int attempt = 0; attempt < 1000 && status.getCode() == Status.Code.UNAVAILABLE; attempt++) {
+            LockSupport.parkNanos(200_000_000);
+            try {
+                logIn();
+                status = stream.get();
+            } catch (StatusRuntimeException error) {
+                status = error.getStatus();
             }
-            System.out.println(lastWord + " " + status.getCode() + " " + status.getDescription());
-        }).start();
+        }
+        System.out.println(lastWord + " " + status.getCode() + " " + Objects.toString(status.getCause(), status.getDescription()));
     }
 
     /** Sends the request at an interval until the stream ends. */

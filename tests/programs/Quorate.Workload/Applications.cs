@@ -17,14 +17,20 @@ internal static class Applications
         Console.WriteLine("locked");
         await Task.WhenAll(
             ReportEndAsync("lost", Task.Delay(Timeout.Infinite, held.Lost)),
-            ReportEndAsync("ended", WatchAsync()),
+            ReportEndAsync("ended", WatchAsync("/busy", "event 0")),
+            RepeatAsync("idle", () => WatchAsync("/idle", "idle")),
+            RepeatAsync("wait", async () =>
+            {
+                await using EtcdLock acquired = await client.LockAsync($"/election/{name}", TimeSpan.FromSeconds(20));
+                Console.WriteLine("acquired");
+            }),
             CallAsync(name, key => client.PutAsync(key, "value"), async key => (await client.GetAsync(key))!.ModRevision));
 
-        async Task WatchAsync()
+        async Task WatchAsync(string prefix, string word)
         {
-            await foreach (WatchBatch batch in client.WatchAsync(KeyRange.Prefix("/busy")))
+            await foreach (WatchBatch batch in client.WatchAsync(KeyRange.Prefix(prefix)))
             {
-                PrintEvents(batch.Events.Select(change => change.Pair.Version));
+                PrintEvents(word, batch.Events.Select(change => change.Pair.Version));
             }
         }
     }
@@ -40,18 +46,32 @@ internal static class Applications
         long lease = (await client.LeaseGrantAsync(new() { TTL = 20 })).ID;
         await client.LockAsync($"/locks/{name}", lease);
         Console.WriteLine("locked");
-        await client.WatchAsync("/busy", (Etcdserverpb.WatchResponse response) =>
-        {
-            PrintEvents(response.Events.Select(change => change.Kv.Version));
-            if (response.Canceled)
-            {
-                Console.WriteLine($"ended {response.CancelReason}");
-            }
-        });
         await Task.WhenAll(
             ReportEndAsync("lost", client.LeaseKeepAlive(lease, CancellationToken.None)),
+            ReportEndAsync("ended", WatchAsync("/busy", "event 0")),
+            RepeatAsync("idle", () => WatchAsync("/idle", "idle")),
+            RepeatAsync("wait", async () =>
+            {
+                V3Lockpb.LockResponse acquired = await client.LockAsync($"/election/{name}", lease);
+                Console.WriteLine("acquired");
+                await client.UnlockAsync(acquired.Key.ToStringUtf8());
+            }),
             CallAsync(name, async key => (await client.PutAsync(key, "value", deadline: Deadline)).Header.Revision,
                 async key => (await client.GetAsync(key, deadline: Deadline)).Kvs[0].ModRevision));
+
+        async Task WatchAsync(string key, string word)
+        {
+            var end = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            await client.WatchAsync(key, (Etcdserverpb.WatchResponse response) =>
+            {
+                PrintEvents(word, response.Events.Select(change => change.Kv.Version));
+                if (response.Canceled)
+                {
+                    end.TrySetException(new IOException($"the server has canceled the watch: {response.CancelReason}"));
+                }
+            });
+            await end.Task;
+        }
     }
 
     private static SslClientAuthenticationOptions LoadTls()
@@ -81,6 +101,19 @@ internal static class Applications
         }
     }
 
+    private static async Task RepeatAsync(string word, Func<Task> work)
+    {
+        for (int round = 0; round < 100_000; round++)
+        {
+            if (await Task.WhenAny(work()) is { IsCompletedSuccessfully: false } ended)
+            {
+                Console.WriteLine($"{word} stopped {Describe(ended)}");
+            }
+
+            await Task.Delay(200);
+        }
+    }
+
     private static async Task ReportAsync(string verb, Task<long> call)
     {
         await Task.WhenAny(call);
@@ -92,6 +125,6 @@ internal static class Applications
 
     private static string Describe(Task ended) => ended.Exception?.InnerException?.Message ?? $"{ended.Status}";
 
-    private static void PrintEvents(IEnumerable<long> versions) =>
-        Console.Write(string.Concat(versions.Select(version => $"event 0 {version}\n")));
+    private static void PrintEvents(string word, IEnumerable<long> versions) =>
+        Console.Write(string.Concat(versions.Select(version => $"{word} {version}\n")));
 }

@@ -21,6 +21,26 @@ async function report(verb, revision) {
   }
 }
 
+async function repeat(word, work) {
+  for (let round = 0; round < 100000; round++) {
+    await work().catch((error) => console.log(word, 'stopped', error.message));
+    await setTimeout(200);
+  }
+}
+
+async function watchIdle() {
+  const watcher = await client.watch().key('/idle').create();
+  watcher.on('put', (pair) => console.log('idle', pair.version));
+  await new Promise((_, reject) => watcher.on('error', reject));
+}
+
+// This library's locks do not wait, but its elections do.
+async function wait() {
+  const campaign = await client.namespace('/').election(name, 20).campaign('').wait();
+  console.log('acquired');
+  await campaign.resign();
+}
+
 async function main() {
   const lock = await client.lock(`/locks/${name}/holder`).ttl(20).acquire();
   lock.lease.on('lost', (error) => console.log('lost', error.message));
@@ -29,6 +49,8 @@ async function main() {
   const watcher = await client.watch().key('/busy').create();
   watcher.on('put', (pair) => console.log('event 0', pair.version));
   watcher.on('error', (error) => console.log('ended', error.message));
+  repeat('idle', watchIdle);
+  repeat('wait', wait);
 
   const key = `/keys/${name}`;
   for (let round = 0; round < 100000; round++) {

@@ -13,7 +13,7 @@ tls = grpc.ssl_channel_credentials(*(Path(file).read_bytes() for file in ('ca.pe
 channel = grpc.secure_channel(url.removeprefix('https://'), tls)
 kv, leases = rpc.KVStub(channel), rpc.LeaseStub(channel)
 options = {'wait_for_ready': True}
-next_revision = 0
+next_revisions = {}
 
 
 def say(line):
@@ -29,14 +29,14 @@ def log_in():
             raise
 
 
-def call(method, request):
+def call(method, request, seconds=30):
     try:
-        return method(request, 30, **options)
+        return method(request, seconds, **options)
     except grpc.RpcError as error:
         if not error.details().endswith(('invalid auth token', 'user name is empty')):
             raise
     log_in()
-    return method(request, 30, **options)
+    return method(request, seconds, **options)
 
 
 def report(verb, revision):
@@ -63,16 +63,37 @@ def repeat(request, seconds):
         time.sleep(seconds)
 
 
-def watch():
-    global next_revision
-    request = rpc.WatchRequest(create_request={'key': b'/busy', 'start_revision': next_revision})
+def watch(key=b'/busy', word='event 0'):
+    request = rpc.WatchRequest(create_request={'key': key, 'start_revision': next_revisions.get(key, 0)})
     for response in rpc.WatchStub(channel).Watch(repeat(request, 86400), **options):
         if response.canceled:
             return response.cancel_reason
         for event in response.events:
-            next_revision = event.kv.mod_revision + 1
-            say(f'event 0 {event.kv.version}')
+            next_revisions[key] = event.kv.mod_revision + 1
+            say(f'{word} {event.kv.version}')
     return 'OK'
+
+
+def watch_idle():
+    for _ in range(100000):
+        keep_open(lambda: watch(b'/idle', 'idle'), 'idle stopped')
+        next_revisions[b'/idle'] = 0
+        time.sleep(0.2)
+
+
+def wait():
+    # The stubs lack the lock service. Its request has the name in field 1, and the lease in field 2.
+    queue = f'/election/{name}'
+    request = rpc.PutRequest(key=queue.encode()).SerializeToString() + rpc.LeaseGrantRequest(ID=lease).SerializeToString()
+    for _ in range(100000):
+        try:
+            call(channel.unary_unary('/v3lockpb.Lock/Lock'), request, None)
+            say('acquired')
+            call(kv.DeleteRange, rpc.DeleteRangeRequest(key=f'{queue}/{lease:x}'.encode()))
+        except grpc.RpcError as error:
+            if error.code() != grpc.StatusCode.UNAVAILABLE:
+                say(f'wait stopped {error.code().name} {error.details()}')
+        time.sleep(0.2)
 
 
 def renew():
@@ -90,6 +111,8 @@ assert call(kv.Txn, rpc.TxnRequest(
 say('locked')
 threading.Thread(target=keep_open, args=(renew, 'lost'), daemon=True).start()
 threading.Thread(target=keep_open, args=(watch, 'ended'), daemon=True).start()
+threading.Thread(target=watch_idle, daemon=True).start()
+threading.Thread(target=wait, daemon=True).start()
 for _ in range(100000):
     report('put', lambda: call(kv.Put, rpc.PutRequest(key=key, value=b'value')).header.revision)
     report('get', lambda: call(kv.Range, rpc.RangeRequest(key=key)).kvs[0].mod_revision)

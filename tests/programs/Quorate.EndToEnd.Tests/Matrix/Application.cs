@@ -1,70 +1,101 @@
-using Quorate.EndToEnd.Tests.Hosts;
+using Google.Protobuf;
 using Quorate.EndToEnd.Tests.Processes;
-using Xunit.Sdk;
 
 namespace Quorate.EndToEnd.Tests.Matrix;
 
 /// <summary>A running program of Quorate.Workload: one client library on one route.</summary>
-internal sealed class Application
+internal sealed class Application(Store store, string name, RunningProgram program) : ClusterUser(program)
 {
     public static readonly string[] Clients = ["go", "quorate", "java", "python", "node", "dotnet-etcd"];
     public static readonly string[] Routes = ["direct", "proxy", "haproxy"];
 
-    private readonly History _history = new();
-    private readonly Site _site;
-    private readonly string _name;
-    private int _read;
+    private int _acquisitions;
 
-    public Application(Site site, string client, string route)
+    public override long Watched => Read(history => history.Count("ended") > 0 ? long.MaxValue : history.Watched);
+
+    public static async Task<ClusterUser> StartAsync(Site site, string client, string route)
     {
-        (_site, _name) = (site, $"{client}-{route}-{Guid.NewGuid():N}");
-        Program = site.ApplicationHost.Start([.. CommandOf(client), _name, route switch
-        {
-            "proxy" => BedCluster.ClientUrl(site.Cluster.Admin),
-            "haproxy" => $"https://{BedCluster.Balancer}:2379",
+        string name = $"{client}-{route}-{Guid.NewGuid():N}";
+        await site.Store.QueueForLockAsync(QueueOf(name));
 
-            // Bare gRPC takes only one name.
-            _ when client is "java" or "python" => $"https://{site.Replica?.DnsName ?? TestBed.ServiceName}:2379",
-            _ => string.Join(',', site.Servers.Select(BedCluster.ClientUrl)),
-        }]);
+        // Bare gRPC takes only one name.
+        string urls = site.UrlsOf(route, isOneName: client is "java" or "python");
+        return new Application(site.Store, name, site.ApplicationHost.Start([.. CommandOf(client), name, urls]));
     }
 
-    public RunningProgram Program { get; }
-
-    /// <summary>Waits until the application has its lock and makes progress, and forgets what happened so far.</summary>
-    /// <returns>False if the application is broken.</returns>
-    public async Task<bool> TryPrepareAsync()
+    public override async Task<bool> TryPrepareAsync()
     {
-        await ExpectAsync("lost the way to its lock", () => Task.FromResult(_history.HasLocked));
-        await CatchUpAsync();
-        return _history.TakeHarm() is { EndedWatches: 0, LostLeases: 0 };
+        await ExpectAsync("lost the way to its lock", history => history.HasLocked);
+        return !(await CheckAsync()).BreaksApplication;
     }
 
     /// <summary>Waits until the application has written, read and watched something new.</summary>
-    public async Task CatchUpAsync()
+    public override async Task CatchUpAsync()
     {
-        (long revision, long version) = await _site.Store.ReadBusyKeyAsync();
-        await ExpectAsync("ended in silence", () => Task.FromResult(_history.Watched > version));
-        await ExpectAsync("ended its reads and writes", () => Task.FromResult(_history.ReadBack > revision));
+        (long revision, long version) = await store.ReadBusyKeyAsync();
+        await ExpectAsync("ended in silence", _ => Watched > version);
+        await ExpectAsync("ended its reads and writes", history =>
+            history.ReadBack > revision || history.Count("ended its") > 0);
     }
 
-    public async Task<Harm> JudgeAsync()
+    public override async Task<Harm> JudgeAsync()
     {
         // An event can be shorter than the lease, so wait for a renewal.
         long previous = long.MaxValue;
         await ExpectAsync("lost its renewals", async () =>
         {
             await Task.Delay(300); // Polls would otherwise outnumber the application's calls.
-            (long before, previous) = (previous, await _site.Store.SecondsLeftAsync($"/locks/{_name}/"));
+            (long before, previous) = (previous, await store.SecondsLeftAsync($"/locks/{name}/"));
             if (previous < 0)
             {
-                _history.Add("lost its lock");
+                Complain("lost its lock");
             }
 
-            return previous > before;
+            return previous > before || HasLostLease();
         });
-        await CatchUpAsync();
-        return _history.TakeHarm();
+        return await CheckAsync();
+    }
+
+    private static string QueueOf(string name) => $"/election/{name}/";
+
+    private bool HasLostLease() => Read(history => history.Count("lost") > 0);
+
+    private async Task<Harm> CheckAsync()
+    {
+        await Task.WhenAll(CatchUpAsync(), WakeIdleWatchAsync(), ReleaseLockAsync());
+        return Read(history => history.TakeHarm());
+    }
+
+    /// <summary>A watch that was opened anew sees only later changes, so the key is written until one arrives.</summary>
+    private async Task WakeIdleWatchAsync()
+    {
+        long first = long.MaxValue;
+        await ExpectAsync("idle stopped in silence", async () =>
+        {
+            first = Math.Min(first, await store.WriteIdleKeyAsync());
+            await Task.Delay(200); // Polls would otherwise outnumber the application's calls.
+            return Read(history => history.IdleVersion >= first);
+        });
+    }
+
+    /// <summary>Lets the application have the lock for which it waits, and waits until it is in the queue again.</summary>
+    private async Task ReleaseLockAsync()
+    {
+        int before = _acquisitions;
+        Assert.True(Read(history => history.Acquisitions) == before, $"{name} got a lock that the test held");
+        await ExpectAsync("wait stopped in silence", async () =>
+        {
+            ByteString? held = await store.FindAwaitedKeyAsync(QueueOf(name));
+            _acquisitions = Read(history => history.Acquisitions);
+            if (held is not null && _acquisitions == before)
+            {
+                // The test queues first, so that the application has the lock only once.
+                await store.QueueForLockAsync(QueueOf(name));
+                await store.DeleteAsync(held);
+            }
+
+            return (held is not null && _acquisitions > before) || HasLostLease();
+        });
     }
 
     private static string[] CommandOf(string client)
@@ -80,30 +111,5 @@ internal sealed class Application
             "node" => ["node", $"{sources}/application.js"],
             _ => [Programs.Built("tests/programs", "Quorate.Workload"), client],
         };
-    }
-
-    /// <summary>
-    /// Adds a complaint to the history if the program exits or the condition never holds. Harm of the same kind ends the wait.
-    /// </summary>
-    private async Task ExpectAsync(string complaint, Func<Task<bool>> condition)
-    {
-        try
-        {
-            await Eventually.HoldsAsync(async () =>
-            {
-                string news = Program.Output[_read..];
-                _read += news.Length;
-                Array.ForEach(news.Split('\n'), _history.Add);
-                return Program.HasExited || _history.Count(complaint.Split(' ')[0]) > 0 || await condition();
-            }, () => "");
-            if (Program.HasExited)
-            {
-                _history.Add($"ended with exit code {Program.ExitCode}");
-            }
-        }
-        catch (FailException)
-        {
-            _history.Add(complaint);
-        }
     }
 }

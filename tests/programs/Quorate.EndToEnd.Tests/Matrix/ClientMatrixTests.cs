@@ -21,7 +21,8 @@ public sealed class ClientMatrixTests
     {
         string[] events = Select("QUORATE_EVENTS", [.. ClusterEvent.All.Select(each => each.Name)],
             slice: "auth-enable,restart,removal,join,drain");
-        string[] clients = Select("QUORATE_CLIENTS", Application.Clients, slice: "go,quorate,java,python");
+        string[] clients = Select("QUORATE_CLIENTS", [.. Application.Clients, .. RealProgram.Names],
+            slice: "go,quorate,java,python");
         string[] routes = Select("QUORATE_ROUTES", Application.Routes, slice: "direct");
 
         Directory.Delete(Results.Folder, recursive: true);

@@ -13,6 +13,10 @@ internal sealed record ClusterEvent(string Name, int Breaks, Func<Operator, Task
             DeniesCalls = true,
             Without = ["node", "dotnet-etcd"],
         },
+        new("upgrade", 3, steps => steps.RestartAllAsync()) { Prepare = steps => steps.DowngradeAsync() },
+
+        // It comes early, so that the other events happen to a recovered cluster.
+        new("recover", 1, steps => steps.RecoverAsync()) { IsPlanned = false, IsOutage = true },
         new("restart", 3, steps => steps.RestartAllAsync()),
         new("leader-move", 1, steps => steps.MoveLeaderAsync()),
         new("removal", 1, steps => steps.RemoveLeaderAsync()),
@@ -32,10 +36,12 @@ internal sealed record ClusterEvent(string Name, int Breaks, Func<Operator, Task
             Prepare = steps => steps.AddOurReplicaAsync(),
             HasGoVoters = true,
         },
-        new("upgrade", 3, steps => steps.RestartAllAsync()) { Prepare = steps => steps.DowngradeAsync() },
     ];
 
     public bool IsPlanned { get; private init; } = true;
+
+    /// <summary>Whether all members are down for a while. The failed calls then measure only the operator's speed.</summary>
+    public bool IsOutage { get; private init; }
 
     /// <summary>
     /// Whether calls are judged by their nameless certificate until the client logs in. etcd answers "permission denied" then,

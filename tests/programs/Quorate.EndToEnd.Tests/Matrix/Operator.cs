@@ -162,6 +162,25 @@ internal sealed class Operator(Site site)
         await StartAsync(leader);
     }
 
+    /// <summary>
+    /// Kills all members, recovers the leader's directory, and adds two empty members. No write is lost, so reads can be judged
+    /// as usual, but the revision jumps. Go etcd has no such command, and runs on the result of ours.
+    /// </summary>
+    public async Task RecoverAsync()
+    {
+        BedHost survivor = await LeaderAsync();
+        await Task.WhenAll(Cluster.Members.Values.Select(member => member.KillAsync()));
+        await survivor.ShellAsync($"{Programs.Etcdutl} recover data --apply --data-dir=new; rm -r data; mv new data");
+        foreach (BedHost lost in Cluster.Members.Keys.Where(host => host != survivor).ToArray())
+        {
+            await RetireAsync(lost);
+        }
+
+        await StartAsync(survivor);
+        await JoinAsync();
+        await JoinAsync();
+    }
+
     /// <summary>The applications start anew, so that they connect to the replica at once.</summary>
     private async Task AddReplicaAsync(Func<BedHost, Task> start)
     {

@@ -12,7 +12,8 @@ internal static class Results
         IEnumerable<string> rows = cells.GroupBy(cell => $"{cell.Event.Name} | {cell.Route}").Select(row =>
             $"| {row.Key} | {string.Join(" | ", clients.Select(client => row.SingleOrDefault(one => one.Client == client)))} |");
         File.WriteAllText($"{Folder}/results.md", $"""
-            Failed calls/ended watches/lost leases in the worst round on Quorate (and on Go etcd). **!** marks a failed cell.
+            Failed calls/ended watches/lost leases/ended idle watches/ended waits for a lock, in the worst round on Quorate (and
+            on Go etcd). **!** marks a failed cell.
 
             | event | route | {string.Join(" | ", clients)} |
             |---|---|{string.Concat(clients.Select(_ => "---|"))}

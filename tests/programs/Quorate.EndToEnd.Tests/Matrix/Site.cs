@@ -10,7 +10,7 @@ namespace Quorate.EndToEnd.Tests.Matrix;
 /// </summary>
 internal sealed class Site(TestBed bed, string etcd) : IAsyncDisposable
 {
-    private readonly ConcurrentDictionary<(string Client, string Route), Application> _applications = [];
+    private readonly ConcurrentDictionary<(string Client, string Route), ClusterUser> _applications = [];
     private Operator? _operator;
 
     public string Etcd => etcd;
@@ -33,15 +33,21 @@ internal sealed class Site(TestBed bed, string etcd) : IAsyncDisposable
         await bed.AddHostAsync("etcd04", 117, isServer: true);
         ApplicationHost = await bed.AddHostAsync("app", 4);
 
-        // With the default timeout, a busy machine would add elections to the planned events. Without compaction, the busy key
-        // would make each join slower than the last.
-        Cluster = await BedCluster.StartAsync(bed, etcd, "--election-timeout=3000", "--snapshot-count=1000",
-            "--auto-compaction-retention=2m");
-        Store = new Store(Servers, Cluster.Certificates);
+        // With the default timeout, a busy machine would add elections to the planned events.
+        Cluster = await BedCluster.StartAsync(bed, etcd, "--election-timeout=3000", "--snapshot-count=1000");
+        Store = new Store(Servers, Cluster.Certificates,
+            () => _applications.Values.Select(each => each.Watched).Append(long.MaxValue).Min());
         await Store.WriteBusyKeyAsync(1);
         await Store.WriteListedKeysAsync();
-        (string ca, string certificate, string key) = Cluster.Certificates.FilesOf("anonymous");
-        await ApplicationHost.ShellAsync($"cp {ca} ca.pem; cp {certificate} client.crt; openssl pkey -in {key} -out client.key");
+        foreach ((string user, string file) in ((string, string)[])[("anonymous", "client"), (BedCluster.User, "app")])
+        {
+            (string ca, string certificate, string key) = Cluster.Certificates.FilesOf(user);
+            await ApplicationHost.ShellAsync(
+                $"cp {ca} ca.pem; cp {certificate} {file}.crt; openssl pkey -in {key} -out {file}.key");
+        }
+
+        // Traefik's keys cannot begin with a slash.
+        await Cluster.AskAsync(Servers.First(), "role", "grant-permission", BedCluster.User, "read", "traefik-", "--prefix");
 
         // With authentication, the proxy of Go etcd 3.5 loses leases even without an event, so it is no yardstick.
         Cluster.Admin.Start(
@@ -53,6 +59,15 @@ internal sealed class Site(TestBed bed, string etcd) : IAsyncDisposable
         await Cluster.AskAsync(Cluster.Admin, $"--user={BedCluster.User}:{BedCluster.Password}", "get", "/busy");
     }
 
+    /// <param name="isOneName">Whether the client takes no list of members.</param>
+    public string UrlsOf(string route, bool isOneName) => route switch
+    {
+        "proxy" => BedCluster.ClientUrl(Cluster.Admin),
+        "haproxy" => $"https://{BedCluster.Balancer}:2379",
+        _ when isOneName => $"https://{Replica?.DnsName ?? TestBed.ServiceName}:2379",
+        _ => string.Join(',', Servers.Select(BedCluster.ClientUrl)),
+    };
+
     /// <summary>Runs an event once, and adds its harm to the cells.</summary>
     public async Task RunAsync(ClusterEvent @event, Cell[] cells)
     {
@@ -63,11 +78,12 @@ internal sealed class Site(TestBed bed, string etcd) : IAsyncDisposable
         await steps.ResizeAsync(@event.Members);
         await @event.Prepare(steps);
         await Task.WhenAll(wanted.Select(PrepareAsync));
+        await Store.AwaitCompactionAsync();
         await @event.Run(steps);
         await Task.WhenAll(cells.Select(async cell =>
         {
             Harm harm = await _applications[(cell.Client, cell.Route)].JudgeAsync();
-            await (harm is { EndedWatches: 0, LostLeases: 0 } ? Task.CompletedTask : StopAsync((cell.Client, cell.Route)));
+            await (harm.BreaksApplication ? StopAsync((cell.Client, cell.Route)) : Task.CompletedTask);
             (IsQuorate || @event.HasGoVoters ? cell.OnQuorate : cell.OnGo).Add(harm);
         }));
     }
@@ -94,7 +110,7 @@ internal sealed class Site(TestBed bed, string etcd) : IAsyncDisposable
         int maxStarts = IsQuorate ? 1 : 4;
         for (int starts = _applications.ContainsKey(cell) ? 0 : 1; ; starts++)
         {
-            Application application = _applications.GetOrAdd(cell, _ => new Application(this, cell.Client, cell.Route));
+            ClusterUser application = _applications[cell] = _applications.GetValueOrDefault(cell) ?? await StartAsync(cell);
             if (await application.TryPrepareAsync())
             {
                 return;
@@ -105,6 +121,10 @@ internal sealed class Site(TestBed bed, string etcd) : IAsyncDisposable
         }
     }
 
+    private async Task<ClusterUser> StartAsync((string Client, string Route) cell) => RealProgram.Names.Contains(cell.Client)
+        ? RealProgram.Start(this, cell.Client, cell.Route)
+        : await Application.StartAsync(this, cell.Client, cell.Route);
+
     private Task StopAsync((string Client, string Route) cell) =>
-        _applications.TryRemove(cell, out Application? application) ? application.Program.KillAsync() : Task.CompletedTask;
+        _applications.TryRemove(cell, out ClusterUser? application) ? application.Program.KillAsync() : Task.CompletedTask;
 }

@@ -37,7 +37,8 @@ func main() {
 		config.TLS = must(files.ClientConfig())
 	}
 	client := must(clientv3.New(config))
-	go hold(client, "/locks/"+name)
+	go hold(client, name)
+	go watchIdle(client)
 	for number := 0; number < watches; number++ {
 		go watch(client, number)
 	}
@@ -121,12 +122,41 @@ func watch(client *clientv3.Client, number int) {
 	fmt.Println("ended", err)
 }
 
-func hold(client *clientv3.Client, lock string) {
+func watchIdle(client *clientv3.Client) {
+	for round := 0; round < 100000; round++ {
+		var err error
+		for response := range client.Watch(context.Background(), "/idle") {
+			err = response.Err()
+			for _, event := range response.Events {
+				fmt.Println("idle", event.Kv.Version)
+			}
+		}
+		fmt.Println("idle stopped", err)
+		time.Sleep(200 * time.Millisecond)
+	}
+}
+
+func wait(mutex *concurrency.Mutex) {
+	for round := 0; round < 100000; round++ {
+		err := mutex.Lock(context.Background())
+		if err == nil {
+			fmt.Println("acquired")
+			err = mutex.Unlock(context.Background())
+		}
+		if err != nil {
+			fmt.Println("wait stopped", err)
+		}
+		time.Sleep(200 * time.Millisecond)
+	}
+}
+
+func hold(client *clientv3.Client, name string) {
 	session := must(concurrency.NewSession(client, concurrency.WithTTL(20)))
-	if err := concurrency.NewMutex(session, lock).Lock(context.Background()); err != nil {
+	if err := concurrency.NewMutex(session, "/locks/"+name).Lock(context.Background()); err != nil {
 		log.Fatal(err)
 	}
 	fmt.Println("locked")
+	go wait(concurrency.NewMutex(session, "/election/"+name))
 	<-session.Done()
 	fmt.Println("lost the session")
 }
