@@ -44,6 +44,7 @@ jobs:
           - full-size
           - busy
           - upgrade
+          - previous-manual
           - drills
     runs-on: ubuntu-latest
     timeout-minutes: 300

@@ -58,9 +58,55 @@ jobs:
           if-no-files-found: error
           retention-days: 7
 
+  # .ci/run upgrades a build only to itself. This job compares the executables that are published with the previous release.
+  previous-release:
+    needs: build
+    runs-on: ubuntu-latest
+    timeout-minutes: 180
+    # The scripts need root on Debian 12, and make namespaces and mounts.
+    container:
+      image: debian:12
+      options: --privileged --init
+      # An overlay mount needs a file system below it that is no overlay.
+      volumes: [/tmp]
+    steps:
+      - run: |
+          apt-get update
+          apt-get install -y --no-install-recommends bzip2 ca-certificates curl gcc git iproute2 libc6-dev libicu72 openssl procps \
+            python3 zlib1g-dev
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v5
+        with:
+          # The scripts build the previous release.
+          fetch-depth: 0
+      - uses: actions/setup-dotnet@v5
+        with:
+          dotnet-version: 10.0.x
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 20.20.2
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-version: 2.9.0-0
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
+      - run: git checkout --detach "refs/tags/$TAG"
+      - uses: actions/download-artifact@v5
+        with:
+          name: release
+          path: artifacts/release
+      - run: tar -xzf "artifacts/release/quorate-${TAG#v}-linux-x64.tar.gz" -C artifacts
+      # Tags that are older than this job lack its scripts.
+      - name: Upgrade from the previous release, and roll back
+        if: hashFiles('.ci/previous-manual') != ''
+        run: .ci/upgrade --current "artifacts/quorate-${TAG#v}-linux-x64"
+      - name: Follow the manual of the previous release
+        if: hashFiles('.ci/previous-manual') != ''
+        run: .ci/previous-manual "artifacts/quorate-${TAG#v}-linux-x64"
+
   # A job of its own, so that no package that the build runs can write to the repository.
   publish:
-    needs: build
+    needs: [build, previous-release]
     runs-on: ubuntu-latest
     timeout-minutes: 20
     permissions:
