@@ -242,6 +242,14 @@ tests:
       - {expr: &skipped 'count(ALERTS{alertname="EtcdEntrySkipped", alertstate="firing"})', eval_time: 4m, exp_samples: []}
       - {expr: *skipped, eval_time: 7m, exp_samples: [{labels: '{}', value: 1}]}
 
+  - name: a prefix stays at its limit, after one refused write that raises no alert
+    interval: 1m
+    input_series:
+      - {series: 'quorate_cluster_concerns{job="etcd", kind="limit_reached"}', values: 1x3 0x5 1x10}
+    promql_expr_test:
+      - {expr: &full 'count(ALERTS{alertname="EtcdPrefixAtLimit", alertstate="firing"})', eval_time: 3m, exp_samples: []}
+      - {expr: *full, eval_time: 16m, exp_samples: [{labels: '{}', value: 1}]}
+
   - name: only a slow link between voters raises an alert
     interval: 1m
     input_series:

@@ -221,6 +221,15 @@ groups:
           summary: 'etcd cluster {{ or $labels.cluster $labels.job }} refuses writes because of an alarm'
           description: '"etcdctl member status" names the alarm and the remedy: NOSPACE for a full database or disk, or CORRUPT.'
 
+      - alert: EtcdPrefixAtLimit
+        expr: max by (job, namespace, cluster) (quorate_cluster_concerns{job="etcd", kind="limit_reached"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/operations/runbooks/needs-attention.md
+          summary: 'A prefix in etcd cluster {{ or $labels.cluster $labels.job }} is at its limit of bytes or keys'
+          description: 'Its writes and locks are refused. "etcdctl member status" names the prefix and the remedy.'
+
       - alert: EtcdAuditRecordsLost
         expr: increase(quorate_audit_records_lost_total{job="etcd"}[1h]) > 0
         labels: {severity: warning}

@@ -41,8 +41,8 @@ public partial class EtcdClient
     }
 
     /// <summary>
-    /// Lists limits and how much of each is used. Root sees all. Other users see their own, and those of prefixes that they may
-    /// read.
+    /// Lists limits and how much of each is used. The roles root and quorate-observer see all. Other users see their own, and
+    /// those of prefixes that they may read.
     /// </summary>
     public virtual Task<IReadOnlyList<LimitInfo>> ListLimitsAsync(CancellationToken cancellation = default) =>
         CallLimitsAsync((limits, options) => limits.LimitListAsync(new LimitRequest(), options), isRead: true, cancellation);

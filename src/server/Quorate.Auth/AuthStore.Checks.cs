@@ -40,6 +40,17 @@ internal sealed partial class AuthStore
         CheckAge(caller);
     }
 
+    /// <summary>Checks a call that reads users or roles. Besides those whom etcd lets read them, observers may.</summary>
+    public void CheckRead(AuthInfo? caller, InternalRaftRequest request)
+    {
+        if (!View.MayObserve(caller))
+        {
+            CheckApplied(request, caller, _ => []);
+        }
+
+        CheckAge(caller);
+    }
+
     /// <summary>
     /// Returns the header for a request that the server proposes itself; null while auth is off. While auth is on, etcd's members
     /// refuse requests without a user.
@@ -104,12 +115,21 @@ internal sealed partial class AuthStore
 
     public void CheckRange(AuthInfo? caller, ByteString key, ByteString rangeEnd) => Check(caller, key, rangeEnd, writes: false);
 
-    /// <summary>Returns the range itself if the caller may read it, else its readable parts. Throws if it has none.</summary>
-    internal List<KeyRange> ReadableParts(AuthInfo? caller, KeyRange range)
+    /// <summary>Checks that the caller may learn the names and sizes of the keys in a range, as observers may anywhere.</summary>
+    internal void CheckVisible(AuthInfo? caller, KeyRange range)
+    {
+        if (PermissionsOf(caller) is { } permissions && !View.MayObserve(caller))
+        {
+            Check(permissions, range, writes: false);
+        }
+    }
+
+    /// <summary>Returns the parts of a range that pass <see cref="CheckVisible"/>. Throws if it has none.</summary>
+    internal List<KeyRange> VisibleParts(AuthInfo? caller, KeyRange range)
     {
         try
         {
-            CheckRange(caller, ByteString.CopyFrom(range.Start), ByteString.CopyFrom(range.End));
+            CheckVisible(caller, range);
             return [range];
         }
         catch (EtcdException error) when (error.Kind == EtcdErrorKind.PermissionDenied && View is var view

@@ -12,6 +12,12 @@ internal sealed record AuthView(
 {
     internal const string Root = "root";
 
+    /// <summary>
+    /// The role of those who may look, but not change. It must never count when a log entry is applied, because it is an ordinary
+    /// role without permissions to members of etcd.
+    /// </summary>
+    internal const string Observer = "quorate-observer";
+
     private readonly ConcurrentDictionary<string, UserPermissions> _permissions = new();
     private readonly ConcurrentDictionary<string, RangePermissions> _ranges = new();
     private readonly ConcurrentDictionary<string, UserPermissions> _permissionsByRoles = new();
@@ -23,6 +29,12 @@ internal sealed record AuthView(
     internal ulong DisabledAt { get; init; }
 
     public bool HasRootRole(string user) => Users.TryGetValue(user, out User? found) && found.Roles.Contains(Root);
+
+    /// <summary>
+    /// Whether a caller may see all users, roles, limits and calls, and the names of all keys. It says nothing about values.
+    /// </summary>
+    internal bool MayObserve(AuthInfo? caller) => !IsEnabled || (caller is not null
+        && Users.TryGetValue(caller.Username, out User? found) && (found.Roles.Contains(Root) || found.Roles.Contains(Observer)));
 
     internal UserPermissions PermissionsOf(string user) => _permissions.GetOrAdd(user, name =>
         PermissionsOf(Users.TryGetValue(name, out User? found) ? [.. found.Roles.Where(Roles.ContainsKey)] : []));

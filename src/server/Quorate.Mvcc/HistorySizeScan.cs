@@ -67,6 +67,9 @@ internal sealed class HistorySizeScan
     /// <summary>The total size in bytes of the revisions that were counted so far.</summary>
     public long Bytes { get; private set; }
 
+    /// <summary>The part of <see cref="Bytes"/> that overwritten values and deletions take.</summary>
+    public long HistoryBytes { get; private set; }
+
     /// <summary>An estimate of the bytes of memory that compacting the revisions counted so far would free.</summary>
     /// <remarks>The index counts its largest history twice.</remarks>
     public long HistoryMemory => _freed.Sum + _freed.Largest;
@@ -164,5 +167,6 @@ internal sealed class HistorySizeScan
     {
         _keySize += size;
         Bytes += size.Bytes;
+        HistoryBytes += size.HistoryBytes;
     }
 }

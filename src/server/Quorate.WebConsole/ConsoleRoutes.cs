@@ -49,6 +49,9 @@ internal static class ConsoleRoutes
         ["import/plan"] = new(ImportRoute.PlanAsync, s_plans, Writes: true, _ => ImportRoute.MaxFileBytes),
     };
 
+    /// <summary>The paths of all routes, without <see cref="Prefix"/>.</summary>
+    public static IEnumerable<string> Names => s_routes.Keys;
+
     /// <param name="path">Begins with <see cref="Prefix"/>.</param>
     public static async Task RespondAsync(ConsoleCaller caller, string path, Stream input, Stream output,
         CancellationToken cancellation)

@@ -6,7 +6,7 @@ namespace Quorate.Tools.Tests;
 
 /// <summary>
 /// A fake of Quorate's Limits gRPC service, which manages quotas. Each response repeats the limits in the request, with fixed
-/// usage figures. A LimitList request without any limits fails with Unimplemented, to imitate Go etcd, which has no such service.
+/// usage figures.
 /// </summary>
 public sealed class FakeLimits : Limits.LimitsBase
 {
@@ -14,8 +14,7 @@ public sealed class FakeLimits : Limits.LimitsBase
 
     public override Task<LimitResponse> LimitDelete(LimitRequest request, ServerCallContext context) => Echo(request);
 
-    public override Task<LimitResponse> LimitList(LimitRequest request, ServerCallContext context) =>
-        request.Limits.Count > 0 ? Echo(request) : base.LimitList(request, context);
+    public override Task<LimitResponse> LimitList(LimitRequest request, ServerCallContext context) => Echo(request);
 
     private static Task<LimitResponse> Echo(LimitRequest request) => Task.FromResult(new LimitResponse
     {

@@ -335,7 +335,7 @@ public sealed class OutputTests : IAsyncLifetime
     [Theory]
     [InlineData("limit set prefix /a/ --keys 7 --bytes=1.5MB",
         "prefix \"/a/\" bytes: 5 B of 1.5 MB\nprefix \"/a/\" keys: 5 of 7\n")]
-    [InlineData("limit get prefix a --hex", "prefix \\x61 bytes: 5 B of 0 B\nprefix \\x61 keys: 5 of 0\n")]
+    [InlineData("limit set prefix a --keys=0 --hex", "prefix \\x61 keys: 5 of 0\n")]
     [InlineData("limit delete user u leases", "user \"u\" leases: deleted\n")]
     [InlineData("limit delete prefix p", "prefix \"p\" bytes: deleted\nprefix \"p\" keys: deleted\n")]
     [InlineData("limit set user u --writes-per-second=0 -w json", """
@@ -372,8 +372,7 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("limit set user u --leases=-1", 128, "--leases needs a whole number of 0 or more, not \"-1\"")]
     [InlineData("limit set prefix /a/ --bytes=x", 128, "--bytes needs a size such as 4096, 500kB, 1.5GB or 64MiB, not \"x\"")]
     [InlineData("limit delete user u watcher", 128, "a user has no limit \"watcher\", only writes-per-second, watchers, leases")]
-    [InlineData("limit list", 1, "this server has no limits: use --endpoints with members that run a current version of Quorate")]
-    public async Task The_etcdctl_limit_command_prints_an_error_for_invalid_arguments_or_a_server_that_does_not_support_it(
+    public async Task The_etcdctl_limit_command_prints_an_error_for_invalid_arguments(
         string line, int code, string error) =>
         Assert.Equal((code, "", $"Error: {error}\n"), await RunAsync(line));
 

@@ -117,7 +117,7 @@ public sealed class TopCommandTests : IAsyncDisposable
     {
         await _cluster.AddAsync(new CallLoadResponse(Response(60)) { IsOwnOnly = true });
         Assert.Contains("Only your own calls", await _cluster.RunAsync("top"));
-        Assert.Equal((1, "", "Error: permission denied: --by=prefix needs the root role\n"),
+        Assert.Equal((1, "", "Error: permission denied: --by=prefix needs the role root or quorate-observer\n"),
             await _cluster.TryAsync("top --by=prefix"));
     }
 

@@ -27,7 +27,7 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
         or ConcernKind.CannotRejoin or ConcernKind.JoinWaits or ConcernKind.SilentEndpoint or ConcernKind.CertificateExpiring
         or ConcernKind.TlsFileInvalid or ConcernKind.SecretRotation or ConcernKind.Unprotected or ConcernKind.SlowDisk
         or ConcernKind.SlowLink or ConcernKind.ReplacementPending or ConcernKind.ZoneCritical or ConcernKind.MemoryLow
-        or ConcernKind.LogStalled);
+        or ConcernKind.LogStalled or ConcernKind.LimitReached);
 
     /// <summary>The kind as metrics and JSON name it, such as "member_down".</summary>
     public string KindName => NameOf(Kind);

@@ -88,8 +88,10 @@ export function nameOf({ key, end }) {
 
 /** @returns {Promise<Node[]>} Links to the keys that the user may read. */
 export async function readable() {
-  const { permissions } = await readPermissions();
-  const seen = new Map(permissions.filter((each) => each.reads).map((each) => [nameOf(each), each]));
+  // An observer gets the permissions of all roles.
+  const { users, permissions } = await readPermissions();
+  const own = permissions.filter((each) => each.reads && users.get(session.user)?.includes(each.role));
+  const seen = new Map(own.map((each) => [nameOf(each), each]));
   return [...seen].map(([name, { key, end }]) => {
     const parameter = toParameter(key);
     return h(

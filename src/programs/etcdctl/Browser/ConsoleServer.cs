@@ -3,8 +3,8 @@ using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Text;
 using Quorate.Client;
+using Quorate.Client.Members;
 using Quorate.CommandLine;
-using Quorate.Protocol;
 using Quorate.WebConsole;
 
 namespace Quorate.Etcdctl.Browser;
@@ -167,9 +167,8 @@ internal sealed class ConsoleServer : IDisposable
         && CryptographicOperations.FixedTimeEquals(Encoding.UTF8.GetBytes(path[.._root.Length]), Encoding.UTF8.GetBytes(_root));
 
     /// <summary>
-    /// Finds out whether the user is root by listing the users, which only root may do. That call adds an entry to the Raft log,
-    /// so its result is cached. While the answer is unknown, for lack of a leader or after a transient error, this returns true;
-    /// the members still check every call.
+    /// Finds out whether the user is root. On Go etcd that adds an entry to the Raft log, so the result is cached. While the
+    /// answer is unknown, for lack of a leader or after a transient error, this returns true; the members still check every call.
     /// </summary>
     private async Task<bool> IsRootAsync()
     {
@@ -177,8 +176,7 @@ internal sealed class ConsoleServer : IDisposable
         {
             if (_isRoot is null && !await SessionRoute.LacksLeaderAsync(_caller.Client, CancellationToken.None))
             {
-                await _caller.Client.CallAsync((calls, options) =>
-                    new Auth.AuthClient(calls).UserListAsync(new AuthUserListRequest(), options), isRead: true);
+                await _caller.Client.CallAsync(RootRoleCheck.Start, isRead: true);
                 _isRoot = true;
             }
         }

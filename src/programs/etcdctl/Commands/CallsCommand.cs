@@ -27,7 +27,8 @@ internal static class CallsCommand
 
     public static readonly CtlCommand Command = new("calls", "[key or prefix/] [options]",
         "Shows who deleted or changed a key, from the recent calls that Quorate members keep in memory. Without a key, it lists "
-        + "deletions, lease expiries and administrative changes. Users without the root role see only their own calls",
+        + "deletions, lease expiries and administrative changes. Users without the role root or quorate-observer see only "
+        + "their own calls",
         "etcdctl calls /config/database", flags => flags
             .Add(s_prefix, s_caller, s_kind, s_slow, CommonFlags.Since, s_limit, CommonFlags.SimpleTableOrJson),
         RunAsync);

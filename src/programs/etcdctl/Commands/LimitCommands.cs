@@ -1,6 +1,8 @@
 using System.Globalization;
 using Google.Protobuf;
 using Grpc.Core;
+using Quorate.Admin.Observing;
+using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol.GoSyntax;
@@ -39,8 +41,8 @@ internal static class LimitCommands
             "Prints the resource limits of a user or a key prefix, and how much of each limit is in use. Needs a Quorate member",
             "etcdctl limit get user app", _ => { }, GetAsync),
         new("limit list", "",
-            "Lists all resource limits that you have permission to see, and how much of each limit is in use. Needs a Quorate "
-            + "member",
+            "Lists all resource limits that you have permission to see, with the highest use at any member and the refusals "
+            + "of all members. Needs a Quorate member",
             "etcdctl limit list -w table", _ => { }, ListAsync),
         new("limit delete", $"{Subject} [limit...]",
             "Deletes resource limits of a user or a key prefix: the limits given as arguments (such as \"watchers\"), or all of "
@@ -67,28 +69,36 @@ internal static class LimitCommands
             throw CommandException.BadArguments($"limit set command needs at least one of --{NamesOf(possible, ", --")}");
         }
 
-        Print(context, await CallAsync(context, (limits, options) => limits.LimitSetAsync(request, options), isRead: false)
-            .ConfigureAwait(false));
-        return ExitCodes.Success;
-    }
-
-    private static async Task<int> GetAsync(CtlContext context)
-    {
-        var request = new LimitRequest { Limits = { LimitsOfSubject(context, hasMoreArguments: false) } };
-        Print(context, await CallAsync(context, (limits, options) => limits.LimitListAsync(request, options), isRead: true)
-            .ConfigureAwait(false));
-        return ExitCodes.Success;
-    }
-
-    private static async Task<int> ListAsync(CtlContext context)
-    {
-        if (context.Arguments.Count > 0)
+        LimitResponse response = await ChangeAsync(context, (limits, options) => limits.LimitSetAsync(request, options))
+            .ConfigureAwait(false);
+        LimitOutput.Print(context.Printer, response);
+        if (response.LacksAutoCompaction && context.Flags.IsSet(s_bytes))
         {
-            throw CommandException.BadArguments("limit list command takes no arguments");
+            await Console.Error.WriteLineAsync("Warning: nothing compacts this cluster automatically, so overwritten and deleted "
+                + "values will fill the limit. Unless a client compacts, as Kubernetes does, restart the members one by one with "
+                + "--auto-compaction-retention=1h.").ConfigureAwait(false);
         }
 
-        Print(context, await CallAsync(context, (limits, options) => limits.LimitListAsync(new LimitRequest(), options),
-            isRead: true).ConfigureAwait(false));
+        return ExitCodes.Success;
+    }
+
+    private static Task<int> GetAsync(CtlContext context) =>
+        ShowAsync(context, new LimitRequest { Limits = { LimitsOfSubject(context, hasMoreArguments: false) } });
+
+    private static Task<int> ListAsync(CtlContext context) => context.Arguments.Count == 0
+        ? ShowAsync(context, new LimitRequest())
+        : throw CommandException.BadArguments("limit list command takes no arguments");
+
+    private static async Task<int> ShowAsync(CtlContext context, LimitRequest request)
+    {
+        LimitReport report = await CallAsync(context, client => LimitReport.ReadAsync(client, request, CancellationToken.None))
+            .ConfigureAwait(false);
+        LimitOutput.Print(context.Printer, report.Merged);
+        foreach (string note in report.Notes)
+        {
+            await Console.Error.WriteLineAsync(note).ConfigureAwait(false);
+        }
+
         return ExitCodes.Success;
     }
 
@@ -97,13 +107,11 @@ internal static class LimitCommands
         List<Limit> possible = LimitsOfSubject(context, hasMoreArguments: true);
         List<Limit> named = [.. context.Arguments.Skip(2).Distinct().Select(name => Find(context, possible, name))];
         var request = new LimitRequest { Limits = { named.Count > 0 ? named : possible } };
-        LimitResponse response = await CallAsync(context, (limits, options) => limits.LimitDeleteAsync(request, options),
-            isRead: false).ConfigureAwait(false);
+        LimitResponse response = await ChangeAsync(context, (limits, options) => limits.LimitDeleteAsync(request, options))
+            .ConfigureAwait(false);
         LimitOutput.PrintDeleted(context.Printer, response);
         return ExitCodes.Success;
     }
-
-    private static void Print(CtlContext context, LimitResponse response) => LimitOutput.Print(context.Printer, response);
 
     /// <summary>
     /// Returns an entry, without a maximum, for each kind of limit that the user or prefix in the arguments can have.
@@ -142,13 +150,16 @@ internal static class LimitCommands
                 $"--{LimitOutput.NameOf(kind)} needs a whole number of 0 or more, not {GoText.Quote(text)}");
     }
 
-    private static async Task<LimitResponse> CallAsync(CtlContext context,
-        Func<Limits.LimitsClient, CallOptions, AsyncUnaryCall<LimitResponse>> call, bool isRead)
+    private static Task<LimitResponse> ChangeAsync(CtlContext context,
+        Func<Limits.LimitsClient, CallOptions, AsyncUnaryCall<LimitResponse>> call) => CallAsync(context,
+            client => client.CallAsync((calls, options) => call(new Limits.LimitsClient(calls), options), isRead: false));
+
+    private static async Task<T> CallAsync<T>(CtlContext context, Func<EtcdClient, Task<T>> call)
     {
         try
         {
-            return await context.CallAsync((calls, options) => call(new Limits.LimitsClient(calls), options), isRead)
-                .ConfigureAwait(false);
+            await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
+            return await call(client).ConfigureAwait(false);
         }
         catch (EtcdException error) when (error.Code == StatusCode.Unimplemented)
         {

@@ -29,8 +29,8 @@ internal static class TopCommand
     public static readonly CtlCommand Command = new("top", "[options]",
         "Shows who loads the cluster, summed over its Quorate members. TIME is how long calls were in progress per second, and "
         + "FAILED counts errors and failed compare-and-swaps; -w table has more figures. On a terminal it refreshes until you "
-        + "press Ctrl+C; in a pipe or with -w json it prints once. Users without the root role see only themselves, and cannot "
-        + "use --by=prefix or --by=key",
+        + "press Ctrl+C; in a pipe or with -w json it prints once. Users without the role root or quorate-observer see only "
+        + "themselves, and cannot use --by=prefix or --by=key",
         "etcdctl top --by=prefix --sort=bytes", flags => flags
             .Add(s_by, s_sort, s_window, s_depth, s_once, s_limit, CommonFlags.SimpleTableOrJson),
         RunAsync);
@@ -97,7 +97,8 @@ internal static class TopCommand
         TopView view = by switch
         {
             "prefix" or "key" when report.IsOwnOnly =>
-                throw new CommandException(ExitCodes.Error, $"permission denied: --by={by} needs the root role"),
+                throw new CommandException(ExitCodes.Error,
+                    $"permission denied: --by={by} needs the role root or quorate-observer"),
             "prefix" => load.Of(report.ByPrefix((int)flags.Get(s_depth)), window),
             "key" => load.Of(report.ByKey(), window),
             "member" => load.Of(report.ByMember(), window),

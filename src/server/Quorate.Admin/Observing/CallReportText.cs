@@ -11,7 +11,8 @@ internal static class CallReportText
 
     public const string NotRecorded = "members of Go etcd and of Quorate before 0.4 do not record calls";
 
-    public const string OwnOnlyNote = "Only your own calls are shown. Those of other users need the root role.";
+    public const string OwnOnlyNote =
+        "Only your own calls are shown. Those of other users need the role root or quorate-observer.";
 
     public static string Name(string name) => name.Length == 0 ? None : GoText.Plain(GoText.ToBytes(name));
 

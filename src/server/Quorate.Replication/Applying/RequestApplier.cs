@@ -217,10 +217,8 @@ internal sealed class RequestApplier(Backend backend, Keyspace keyspace, Lessor 
             { AuthRoleGrantPermission: { } grant } => With(Grant(grant), (response, header) => response.Header = header),
             { AuthRoleRevokePermission: { } revoke } => With(auth.RoleRevokePermission(revoke), (response, header) =>
                 response.Header = header),
-            { AuthUserGet: { } get } when isLocal => With(auth.UserGet(get), (response, header) => response.Header = header),
-            { AuthRoleGet: { } get } when isLocal => With(auth.RoleGet(get), (response, header) => response.Header = header),
-            { AuthUserList: not null } when isLocal => With(auth.UserList(), (response, header) => response.Header = header),
-            { AuthRoleList: not null } when isLocal => With(auth.RoleList(), (response, header) => response.Header = header),
+
+            // Other members put reads of users and roles into the log, and answer them themselves.
             _ => null,
         };
     }

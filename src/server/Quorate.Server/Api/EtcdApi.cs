@@ -41,6 +41,8 @@ internal sealed class EtcdApi
         _dispatcher = new GrpcDispatcher(GrpcRoutes.Make(_services, context, metrics).Methods);
         _http = new HttpEndpoints(context.Member, metrics);
         LimitMetrics.Register(metrics.Registry, context.Limits);
+        new UserLoadMetrics(context.Limits, context.Calls.Load.Users).Register(metrics.Registry);
+        new FullPrefixMonitor(context.Member, context.Limits).Start();
         _browser = ConsoleEndpoints.Create(context, _dispatcher, _services.Documents);
         _createGateway = () => new JsonGateway(_services, context, metrics);
     }

@@ -1,8 +1,8 @@
 using System.Buffers;
 using System.Text.Json;
-using Google.Protobuf;
 using Quorate.Auth;
 using Quorate.Auth.Errors;
+using Quorate.Mvcc;
 using Quorate.Protocol;
 using Quorate.Replication;
 using Member = Quorate.Replication.Running.Member;
@@ -86,7 +86,7 @@ internal sealed class LoadAndRevisionHistory
     });
 
     /// <summary>
-    /// Returns JSON with the load samples of the last hour, and the load of those given prefixes that the caller may read.
+    /// Returns JSON with the load samples of the last hour, and the load of those given prefixes that the caller may see.
     /// </summary>
     public ReadOnlyMemory<byte> LoadJson(AuthInfo? caller,
         IEnumerable<(byte[] Prefix, long Reads, long Writes, long Bytes)> prefixes) => Json(writer =>
@@ -106,7 +106,7 @@ internal sealed class LoadAndRevisionHistory
 
         writer.WriteEndArray();
         writer.WriteStartArray("prefixes");
-        foreach ((byte[] prefix, long reads, long writes, long bytes) in prefixes.Where(use => MayRead(caller, use.Prefix)))
+        foreach ((byte[] prefix, long reads, long writes, long bytes) in prefixes.Where(use => MaySee(caller, use.Prefix)))
         {
             writer.WriteStartObject();
             writer.WriteBase64String("prefix", prefix);
@@ -119,12 +119,11 @@ internal sealed class LoadAndRevisionHistory
         writer.WriteEndArray();
     });
 
-    private bool MayRead(AuthInfo? caller, byte[] prefix)
+    private bool MaySee(AuthInfo? caller, byte[] prefix)
     {
         try
         {
-            _member.Auth.CheckRange(caller, ByteString.CopyFrom(prefix.Length == 0 ? [0] : prefix),
-                ByteString.CopyFrom(KeyRanges.EndOfPrefix(prefix)));
+            _member.Auth.CheckVisible(caller, new KeyRange(prefix.Length == 0 ? [0] : prefix, KeyRanges.EndOfPrefix(prefix)));
             return true;
         }
         catch (Exception refusal) when (refusal is EtcdException or AuthException)

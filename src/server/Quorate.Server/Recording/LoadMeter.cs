@@ -36,6 +36,9 @@ internal sealed class LoadMeter(TimeProvider time)
     private (long Current, long First) _numbers;
     private int _rows;
 
+    /// <summary>The calls and bytes by user since the start, which no slice limits.</summary>
+    public UserLoadCounters Users { get; } = new();
+
     /// <summary>The open watch streams.</summary>
     public IEnumerable<(WatchStream Stream, Caller Caller)> Streams => _streams.Select(each => (each.Key, each.Value()));
 
@@ -43,6 +46,7 @@ internal sealed class LoadMeter(TimeProvider time)
     {
         var load = new LoadSum(Calls: 1, call.IsWrite ? 1 : 0, call.Outcome == default ? 0 : 1, call.RequestBytes,
             call.ResponseBytes, duration.Ticks, Conflicts: call.IsConflict ? 1 : 0);
+        Users.Add(call.Caller.User, load);
         lock (_lock)
         {
             Advance(call.Ended != 0 && time == TimeProvider.System ? call.Ended : time.GetTimestamp());
@@ -64,6 +68,7 @@ internal sealed class LoadMeter(TimeProvider time)
     /// <summary>Counts load on the keys that begin with <paramref name="scope"/>.</summary>
     public void Add(Caller caller, string method, ReadOnlySpan<byte> scope, in LoadSum load)
     {
+        Users.Add(caller.User, load);
         lock (_lock)
         {
             Advance();
@@ -77,6 +82,7 @@ internal sealed class LoadMeter(TimeProvider time)
     /// </summary>
     public void Add(Caller caller, string method, in LoadSum load)
     {
+        Users.Add(caller.User, load);
         lock (_lock)
         {
             Advance();

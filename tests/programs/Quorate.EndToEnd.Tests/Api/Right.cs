@@ -15,6 +15,12 @@ internal enum Right
     /// <summary>The user needs permission for the keys in the request.</summary>
     Keys,
 
+    /// <summary>The user needs permission for the keys in the request, or the role quorate-observer.</summary>
+    KeysOrObserver,
+
+    /// <summary>The user needs the role root or quorate-observer.</summary>
+    RootOrObserver,
+
     /// <summary>The user needs the root role.</summary>
     Root,
 }

@@ -2,6 +2,7 @@ using System.Text;
 using Google.Protobuf;
 using Quorate.EndToEnd.Tests.Processes;
 using Quorate.Protocol;
+using Quorate.WebConsole;
 
 namespace Quorate.EndToEnd.Tests.Api;
 
@@ -19,11 +20,16 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
     /// <summary>
     /// Users with write permission come last, because their writes would change the responses that the other users get.
     /// </summary>
-    private static readonly string[] s_callers = ["nobody", "none", "deleted", "old", "oldKeys", "reused", "keys", "root"];
+    private static readonly string[] s_callers =
+        ["nobody", "none", "observer", "deleted", "old", "oldKeys", "reused", "keys", "root"];
 
     [Fact]
     public void Every_method_has_a_row() =>
         Assert.Equal(RpcMethod.All.Keys.Order(), Calls().Select(call => $"/{call.Row.Method}").Distinct().Order());
+
+    [Fact]
+    public void Every_route_of_the_console_has_a_row() => Assert.Empty(
+        ConsoleRoutes.Names.Select(name => $"console/{name}").Except(RightsTable.ConsoleRows.Select(row => row.Path)));
 
     [Theory]
     [InlineData(false)]
@@ -116,7 +122,8 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
             "Status" => !rules.LetsUsersSeeStatus,
             "Defragment" or "Hash" or "HashKV" or "Snapshot" when rules.Version.Minor < 6 => true,
             "Observe" => caller != "keys" && caller != "root",
-            _ => hasWebTokens && caller == "old" && right == Right.Root,
+            _ when (caller, right) is ("observer", Right.RootOrObserver) => true,
+            _ => hasWebTokens && caller == "old" && right is Right.Root or Right.RootOrObserver,
         };
 
     /// <summary>
@@ -127,6 +134,9 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
     {
         _ when method.EndsWith("/Authenticate", StringComparison.Ordinal) => "",
         _ when method.StartsWith("grpc.health.", StringComparison.Ordinal) => "",
+        ("observer", Right.KeysOrObserver or Right.RootOrObserver) => "",
+        (_, Right.KeysOrObserver) => ExpectedError(caller, method, Right.Keys, hasWebTokens),
+        (_, Right.RootOrObserver) => ExpectedError(caller, method, Right.Root, hasWebTokens),
         ("oldKeys" or "reused", Right.Root) when hasWebTokens => Denied,
         ("oldKeys" or "reused", _) => ExpectedError("old", method, right, hasWebTokens),
         ("deleted" or "old", _) when !hasWebTokens => Invalid,

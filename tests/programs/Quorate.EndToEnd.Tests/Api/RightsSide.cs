@@ -43,7 +43,7 @@ internal sealed class RightsSide : IDisposable
     /// <summary>
     /// Creates the users and enables auth. Besides root, there is a user with permission for the keys from k to l, one
     /// without a role, one that is deleted after logging in, an administrator and an ordinary user whose passwords change after
-    /// logging in, and one whose name is then given to a new user.
+    /// logging in, one whose name is then given to a new user, and an observer.
     /// </summary>
     public async Task EnableAsync()
     {
@@ -54,9 +54,10 @@ internal sealed class RightsSide : IDisposable
             RangeEnd = ByteString.CopyFromUtf8("l")
         };
         await _calls.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "keys" });
+        await _calls.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "quorate-observer" });
         await _calls.Auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest { Name = "keys", Perm = range });
         foreach ((string user, string? role) in ((string, string?)[])[("root", "root"), ("keys", "keys"), ("none", null),
-            ("deleted", "root"), ("old", "root"), ("oldKeys", "keys"), ("reused", "keys")])
+            ("deleted", "root"), ("old", "root"), ("oldKeys", "keys"), ("reused", "keys"), ("observer", "quorate-observer")])
         {
             await _calls.Auth.UserAddAsync(new AuthUserAddRequest { Name = user, Password = "p", Options = new() });
             if (role is not null)
@@ -87,6 +88,7 @@ internal sealed class RightsSide : IDisposable
         await LogInAsync("root");
         await LogInAsync("keys");
         await LogInAsync("none");
+        await LogInAsync("observer");
     }
 
     /// <summary>

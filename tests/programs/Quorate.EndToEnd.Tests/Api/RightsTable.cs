@@ -19,6 +19,8 @@ internal static class RightsTable
     private static readonly ByteString s_key = ByteString.CopyFromUtf8("k");
     private static readonly ByteString s_entry = ByteString.CopyFromUtf8("k/1000");
 
+    private static readonly string s_file = Convert.ToBase64String("""{"kvs":[{"key":"aw==","value":"dg=="}]}"""u8);
+
     private static readonly LeaderKey s_leader = new() { Name = s_key, Key = s_entry, Rev = 1 };
 
     /// <summary>The AuthDisable request. It must be sent last, because nothing is denied once auth is disabled.</summary>
@@ -63,16 +65,16 @@ internal static class RightsTable
         ("etcdserverpb.Auth/AuthStatus", new AuthStatusRequest(), Right.None),
         ("etcdserverpb.Auth/Authenticate", new AuthenticateRequest { Name = "root", Password = "p" }, Right.None),
         ("etcdserverpb.Auth/UserAdd", new AuthUserAddRequest { Name = "root", Password = "p" }, Right.Root),
-        ("etcdserverpb.Auth/UserGet", new AuthUserGetRequest { Name = "root" }, Right.Root),
-        ("etcdserverpb.Auth/UserList", new AuthUserListRequest(), Right.Root),
+        ("etcdserverpb.Auth/UserGet", new AuthUserGetRequest { Name = "root" }, Right.RootOrObserver),
+        ("etcdserverpb.Auth/UserList", new AuthUserListRequest(), Right.RootOrObserver),
         ("etcdserverpb.Auth/UserDelete", new AuthUserDeleteRequest { Name = "nobody" }, Right.Root),
         ("etcdserverpb.Auth/UserChangePassword", new AuthUserChangePasswordRequest { Name = "nobody", Password = "p" },
             Right.Root),
         ("etcdserverpb.Auth/UserGrantRole", new AuthUserGrantRoleRequest { User = "nobody", Role = "root" }, Right.Root),
         ("etcdserverpb.Auth/UserRevokeRole", new AuthUserRevokeRoleRequest { Name = "nobody", Role = "root" }, Right.Root),
         ("etcdserverpb.Auth/RoleAdd", new AuthRoleAddRequest { Name = "keys" }, Right.Root),
-        ("etcdserverpb.Auth/RoleGet", new AuthRoleGetRequest { Role = "none" }, Right.Root),
-        ("etcdserverpb.Auth/RoleList", new AuthRoleListRequest(), Right.Root),
+        ("etcdserverpb.Auth/RoleGet", new AuthRoleGetRequest { Role = "none" }, Right.RootOrObserver),
+        ("etcdserverpb.Auth/RoleList", new AuthRoleListRequest(), Right.RootOrObserver),
         ("etcdserverpb.Auth/RoleDelete", new AuthRoleDeleteRequest { Role = "none" }, Right.Root),
         ("etcdserverpb.Auth/RoleGrantPermission",
             new AuthRoleGrantPermissionRequest { Name = "none", Perm = new Permission { Key = s_key } }, Right.Root),
@@ -93,7 +95,7 @@ internal static class RightsTable
         ("quoratepb.Calls/CallLoad", new Empty(), Right.User),
         ("quoratepb.Calls/LockList", new Empty(), Right.User),
         ("quoratepb.Documents/DocumentGet", new Empty(), Right.User),
-        ("quoratepb.Space/SpaceUsage", new Empty(), Right.Keys),
+        ("quoratepb.Space/SpaceUsage", new Empty(), Right.KeysOrObserver),
         ("quoratepb.Limits/LimitSet", new Empty(), Right.Root),
         ("quoratepb.Limits/LimitDelete", new Empty(), Right.Root),
         ("quoratepb.Limits/LimitList", new Empty(), Right.User),
@@ -108,7 +110,7 @@ internal static class RightsTable
         ("load", null, Right.User),
         ("revisions", null, Right.User),
         ("console/session", "{}", Right.None),
-        ("console/sizes", """{"prefix":"aw==","separator":"/"}""", Right.Keys),
+        ("console/sizes", """{"prefix":"aw==","separator":"/"}""", Right.KeysOrObserver),
         ("console/relay", """{"path":"/v3/maintenance/hash","member":"{id}","request":"{}"}""", Right.Root),
         ("console/members", "{}", Right.Login),
         ("console/members/join", """{"name":"new"}""", Right.Login),
@@ -116,9 +118,14 @@ internal static class RightsTable
         ("console/members/replace", """{"member":"77"}""", Right.Root),
         ("console/top", """{"sort":"calls","seconds":"60","limit":"1"}""", Right.User),
         ("console/calls", """{"kind":"all","limit":"1"}""", Right.User),
+        ("console/limits", "{}", Right.User),
         ("console/export", """{"prefix":"aw=="}""", Right.Keys),
         ("console/undo/plan", """{"prefix":"aw==","revision":"1","until":"0"}""", Right.Keys),
         ("console/undo/write", """{"prefix":"aw==","steps":[]}""", Right.Keys),
+        ("console/move/plan", """{"from":"aw==","to":"a2s=","separator":"/"}""", Right.Keys),
+        ("console/move/write", """{"from":"aw==","to":"a2s=","separator":"/","revision":"1","digest":"1-1"}""", Right.Keys),
+        ("console/import/plan", $$"""{"prefix":"aw==","file":"{{s_file}}"}""", Right.Keys),
+        ("console/import/check", $$"""{"prefix":"aw==","file":"{{s_file}}","revision":"1","digest":"1-1"}""", Right.Keys),
     ];
 
     /// <summary>Whether etcd has a method. Whether it has Health/List depends on its gRPC library.</summary>

@@ -285,6 +285,17 @@ public sealed class MemberSettingsCheckTests
         AssertReports(_cluster[2], ConcernKind.SettingsDiffer, "--client-cert-auth differs (c: true, ");
     }
 
+    [Fact]
+    public void A_member_that_does_not_tell_a_setting_is_not_reported_for_it()
+    {
+        _cluster[2].Stop();
+        _cluster[2].Adjust = options => options with { ClusterWideSettings = new("audit-log=on") };
+        _cluster[2].Start();
+        _cluster.RunFor(s_long);
+
+        Assert.DoesNotContain(ConcernsOf(_cluster[2]), each => each.Kind == ConcernKind.SettingsDiffer);
+    }
+
     private static IEnumerable<Concern> ConcernsOf(VirtualMember machine) =>
         machine.Running.Verdict.Concerns.Where(each => each.Kind != ConcernKind.EvenVoters);
 

@@ -167,6 +167,8 @@ public sealed class JoinTests : IDisposable
     [InlineData("auto-compaction-retention", "1h0m0s", "--auto-compaction-retention=60m")]
     [InlineData("client-cert-auth", "true", "--trusted-ca-file=c", "--listen-client-urls=https://0.0.0.0:1,http://127.0.0.1:2")]
     [InlineData("client-cert-auth", "false", "--client-cert-auth", "--listen-client-urls=https://0.0.0.0:1,http://0.0.0.0:2")]
+    [InlineData("audit-log", "on", "--audit-log=stdout")]
+    [InlineData("audit-log", "off")]
     public void Members_compare_the_effect_of_their_settings(string name, string expected, params string[] flags) => Assert.Equal(
         expected, ComponentOptionsFactory.ForMember(Parse(flags), isInitialized: true, new RecordedLog().Log)
             .ClusterWideSettings[name]);
@@ -177,6 +179,9 @@ public sealed class JoinTests : IDisposable
         await using EtcdServer server = await EtcdServer.StartAsync(Embedded("first"), _limit.Token);
         await using var root = new EtcdClient(Patient.Options with { Endpoints = server.ClientUrls });
         await root.AddUserAsync("reader", "pw", _limit.Token);
+        await root.AddUserAsync("observer", "pw", _limit.Token);
+        await root.AddRoleAsync("quorate-observer", _limit.Token);
+        await root.GrantRoleAsync("observer", "quorate-observer", _limit.Token);
         await root.AddUserAsync("root", "pw", _limit.Token);
         await root.GrantRoleAsync("root", "root", _limit.Token);
         await root.EnableAuthAsync(_limit.Token);
@@ -187,7 +192,7 @@ public sealed class JoinTests : IDisposable
             Assert.Contains(advice, (await Assert.ThrowsAsync<JoinFlagException>(() => call)).Advice);
 
         await As("root:pw").CheckCredentialsAsync(clients, _limit.Token);
-        foreach (string user in (string[])["", "root:wrong", "reader:pw"])
+        foreach (string user in (string[])["", "root:wrong", "reader:pw", "observer:pw"])
         {
             await AssertAdvisesAsync("--join-user", As(user).CheckCredentialsAsync(clients, _limit.Token));
         }
@@ -196,10 +201,11 @@ public sealed class JoinTests : IDisposable
     }
 
     [Fact]
-    public async Task Members_tell_each_other_their_settings_and_report_a_joiner_that_does_not_compact()
+    public async Task Members_tell_each_other_their_settings_and_report_a_joiner_that_does_not_compact_or_audit()
     {
         EtcdServerOptions compacting = Embedded("first"), joining = Embedded("second");
         compacting.Flags["auto-compaction-retention"] = "1h";
+        compacting.Flags["audit-log"] = Path.Combine(_directory.FullName, "audit.log");
         await using EtcdServer first = await EtcdServer.StartAsync(compacting, _limit.Token);
         (joining.Join, joining.JoinsAsLearner) = ([.. first.ClientUrls], true);
 
@@ -207,6 +213,8 @@ public sealed class JoinTests : IDisposable
 
         await Eventually.HoldsAsync(() => first.Member.Verdict.Concerns.Any(each =>
             each.Text.StartsWith("--auto-compaction-retention differs (first: 1h0m0s, second: 0)", StringComparison.Ordinal)));
+        Assert.Contains(first.Member.Verdict.Concerns,
+            each => each.Text.StartsWith("--audit-log differs (first: on, second: off)", StringComparison.Ordinal));
     }
 
     [Fact]

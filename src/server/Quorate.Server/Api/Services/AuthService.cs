@@ -9,7 +9,7 @@ using Quorate.Server.Api.Calls;
 namespace Quorate.Server.Api.Services;
 
 /// <summary>
-/// The Auth service: users, roles and tokens (spec 03 §6). Every call, even one that only reads, goes through the Raft log.
+/// The Auth service: users, roles and tokens (spec 03 §6).
 /// </summary>
 internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthBase
 {
@@ -77,12 +77,12 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
     }
 
     public override Task<AuthUserGetResponse> UserGet(AuthUserGetRequest request, ServerCallContext context) =>
-        ProposeAsync(new InternalRaftRequest { AuthUserGet = request }, context,
-            static (AuthUserGetResponse response) => response.Header);
+        ReadAsync(new InternalRaftRequest { AuthUserGet = request }, context, auth => auth.UserGet(request),
+            static (response, header) => response.Header = header);
 
     public override Task<AuthUserListResponse> UserList(AuthUserListRequest request, ServerCallContext context) =>
-        ProposeAsync(new InternalRaftRequest { AuthUserList = request }, context,
-            static (AuthUserListResponse response) => response.Header);
+        ReadAsync(new InternalRaftRequest { AuthUserList = request }, context, auth => auth.UserList(),
+            static (response, header) => response.Header = header);
 
     public override Task<AuthUserDeleteResponse> UserDelete(AuthUserDeleteRequest request, ServerCallContext context) =>
         ProposeAsync(new InternalRaftRequest { AuthUserDelete = request }, context,
@@ -128,12 +128,12 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
     }
 
     public override Task<AuthRoleGetResponse> RoleGet(AuthRoleGetRequest request, ServerCallContext context) =>
-        ProposeAsync(new InternalRaftRequest { AuthRoleGet = request }, context,
-            static (AuthRoleGetResponse response) => response.Header);
+        ReadAsync(new InternalRaftRequest { AuthRoleGet = request }, context, auth => auth.RoleGet(request),
+            static (response, header) => response.Header = header);
 
     public override Task<AuthRoleListResponse> RoleList(AuthRoleListRequest request, ServerCallContext context) =>
-        ProposeAsync(new InternalRaftRequest { AuthRoleList = request }, context,
-            static (AuthRoleListResponse response) => response.Header);
+        ReadAsync(new InternalRaftRequest { AuthRoleList = request }, context, auth => auth.RoleList(),
+            static (response, header) => response.Header = header);
 
     public override Task<AuthRoleDeleteResponse> RoleDelete(AuthRoleDeleteRequest request, ServerCallContext context) =>
         ProposeAsync(new InternalRaftRequest { AuthRoleDelete = request }, context,
@@ -179,6 +179,20 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
         {
             throw EtcdErrors.NotCapable;
         }
+    }
+
+    /// <summary>
+    /// Reads users or roles linearizably. etcd puts such a read into the Raft log, where its members would refuse an observer.
+    /// After a read barrier, this member has the same answer, and the log needs no entry.
+    /// </summary>
+    private async Task<T> ReadAsync<T>(InternalRaftRequest request, ServerCallContext context, Func<AuthStore, T> read,
+        Action<T, ResponseHeader> setHeader)
+    {
+        await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
+        services.Member.Auth.CheckRead(await services.CallerAsync(context).ConfigureAwait(false), request);
+        T response = read(services.Member.Auth);
+        setHeader(response, services.Header());
+        return response;
     }
 
     private async Task<T> ProposeAsync<T>(InternalRaftRequest request, ServerCallContext context,

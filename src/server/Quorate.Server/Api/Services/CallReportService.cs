@@ -64,7 +64,8 @@ internal sealed class CallReportService(ServiceContext services) : Protocol.Obse
 
     public override async Task<LockListResponse> LockList(LockListRequest request, ServerCallContext context)
     {
-        string? reader = await ReaderAsync(context).ConfigureAwait(false);
+        // The keys of an election have values, so an observer too gets only those that it may read.
+        string? user = (await services.CallerAsync(context).ConfigureAwait(false))?.Username;
         if (context is ClientCall call)
         {
             long bytes = LockAndElectionFinder.MaxResponseBytes
@@ -75,6 +76,7 @@ internal sealed class CallReportService(ServiceContext services) : Protocol.Obse
 
         Job job = services.AccountOf(context).StartJob();
         await job.TurnAsync();
+        string? reader = services.Member.Auth.IsRestricted(user) ? user ?? throw EtcdErrors.UserNameEmpty : null;
         var scan = new LockAndElectionFinder(services.Member, (key, end) => MayRead(reader, key, end), job,
             context.CancellationToken);
         LockListResponse response = await scan.RunAsync().ConfigureAwait(false);
@@ -87,17 +89,12 @@ internal sealed class CallReportService(ServiceContext services) : Protocol.Obse
 
     /// <summary>
     /// Returns the caller's user name, to which the report must then be restricted. Returns null if the caller may see
-    /// everything, because it has the root role or authentication is off.
+    /// everything, because it is root or an observer, or authentication is off.
     /// </summary>
     private async Task<string?> ReaderAsync(ServerCallContext context)
     {
         AuthStore auth = services.Member.Auth;
-        if (!auth.IsEnabled)
-        {
-            return null;
-        }
-
-        AuthInfo caller = await services.CallerAsync(context).ConfigureAwait(false) ?? throw EtcdErrors.UserNameEmpty;
-        return auth.View.HasRootRole(caller.Username) ? null : caller.Username;
+        AuthInfo? caller = auth.IsEnabled ? await services.CallerAsync(context).ConfigureAwait(false) : null;
+        return auth.View.MayObserve(caller) ? null : caller?.Username ?? throw EtcdErrors.UserNameEmpty;
     }
 }

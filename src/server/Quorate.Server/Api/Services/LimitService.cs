@@ -170,7 +170,11 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
         }
 
         await Task.WhenAll(scans).ConfigureAwait(false);
-        var response = new LimitResponse { Header = services.Header() };
+        var response = new LimitResponse
+        {
+            Header = services.Header(),
+            LacksAutoCompaction = services.Member.Options.ClusterWideSettings["auto-compaction-retention"] == "0",
+        };
         foreach (ActiveLimit limit in found)
         {
             response.Limits.Add(new Limit
@@ -187,13 +191,13 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
     }
 
     /// <summary>
-    /// Root sees all limits, and so does everybody while authentication is off. Other users see their own, and those of prefixes
-    /// that they may read as a whole.
+    /// Root and observers see all limits, and so does everybody while authentication is off. Other users see their own, and those
+    /// of prefixes that they may read as a whole.
     /// </summary>
     private bool MaySee(AuthInfo? caller, StoredLimit limit)
     {
         AuthView view = services.Member.Auth.View;
-        if (caller is null || view.HasRootRole(caller.Username))
+        if (caller is null || view.MayObserve(caller))
         {
             return true;
         }

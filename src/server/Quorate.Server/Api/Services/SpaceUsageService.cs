@@ -1,4 +1,3 @@
-using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Auth;
 using Quorate.Diagnostics.SpaceUse;
@@ -30,13 +29,13 @@ internal sealed class SpaceUsageService(ServiceContext services) : Space.SpaceBa
         Member member = services.Member;
         SpaceTally.Check(request);
         KeyRange whole = SpaceUsageScan.RangeOf(request);
-        List<KeyRange> parts = member.Auth.ReadableParts(await services.CallerAsync(context).ConfigureAwait(false), whole);
+        List<KeyRange> parts = member.Auth.VisibleParts(await services.CallerAsync(context).ConfigureAwait(false), whole);
         SpaceResponse response = await ScanAsync(request, parts, context).ConfigureAwait(false);
 
         // Check the permissions again, because the scan may have seen keys that were written after the caller lost the permission
-        // to read them.
+        // to see them.
         AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
-        parts.ForEach(part => member.Auth.CheckRange(caller, ByteString.CopyFrom(part.Start), ByteString.CopyFrom(part.End)));
+        parts.ForEach(part => member.Auth.CheckVisible(caller, part));
 
         services.Fill(response.Header);
         response.Restricted = parts[0] != whole;

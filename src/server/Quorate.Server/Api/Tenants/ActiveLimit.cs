@@ -56,6 +56,9 @@ internal abstract class ActiveLimit(StoredLimit role)
 
     public virtual void Release(LimitReservation claim) => Reserved -= claim.Cost;
 
+    /// <summary>Completes when the figures for the text of a refusal are known, or are not worth waiting for longer.</summary>
+    public virtual Task PrepareRefusalAsync() => Task.CompletedTask;
+
     /// <summary>Counts a request that is refused because of this limit, and returns the error for its client.</summary>
     public EtcdException Refuse()
     {

@@ -12,6 +12,7 @@ internal sealed class PrefixByteLimit(StoredLimit role, Keyspace keyspace, Prefi
 {
     private readonly Lock _lock = new();
     private readonly KeyRange _range = new(role.Subject.ToByteArray(), KeyRanges.EndOfPrefix(role.Subject.Span));
+    private readonly PrefixHistoryMeter _history = new(keyspace, scans);
 
     /// <summary>
     /// The running scan, or else the last one. It is null before the first scan, and again after a snapshot has replaced the
@@ -46,8 +47,17 @@ internal sealed class PrefixByteLimit(StoredLimit role, Keyspace keyspace, Prefi
 
     public override bool IsUnknown => !Volatile.Read(ref _isKnown);
 
-    protected override string Rule =>
-        $"is limited to {Role.Max} bytes and has {Used}; overwritten and deleted values count until they are compacted";
+    protected override string Rule
+    {
+        get
+        {
+            long used = Used;
+            return $"is limited to {Role.Max} bytes and has {used}, of which {_history.Describe(used)} are history; overwritten "
+                + "and deleted values count until etcdctl compact or --auto-compaction-retention frees them";
+        }
+    }
+
+    public override Task PrepareRefusalAsync() => _history.MeasureAsync(_range, Used);
 
     public override Task RefreshAsync()
     {

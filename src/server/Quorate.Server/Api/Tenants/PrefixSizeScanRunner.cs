@@ -16,16 +16,16 @@ internal sealed class PrefixSizeScanRunner(Member member)
     private readonly AccountJobQueue _jobs = new();
 
     /// <summary>Runs a scan to its end. Returns false if it has failed, for example because the member has stopped.</summary>
-    public async Task<bool> RunAsync(HistorySizeScan scan)
+    /// <param name="beginsAtOnce">Whether the first step, which completes a small prefix, needs no turn.</param>
+    public async Task<bool> RunAsync(HistorySizeScan scan, bool beginsAtOnce = false)
     {
         var job = new Job(FairScheduler.Shared, _jobs);
         try
         {
-            do
+            for (bool hasMore = !beginsAtOnce || scan.Step(); hasMore; hasMore = scan.Step())
             {
                 await job.TurnAsync();
             }
-            while (scan.Step());
 
             return true;
         }

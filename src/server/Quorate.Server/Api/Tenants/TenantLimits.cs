@@ -43,6 +43,12 @@ internal sealed class TenantLimits
         Load();
     }
 
+    /// <summary>Raised on the applier thread when <see cref="All"/> may have changed. Handlers must not block.</summary>
+    public event Action? Changed;
+
+    /// <summary>Raised before a write fails, with its claim on the limit that has no room for it.</summary>
+    public event Action<LimitReservation>? Refused;
+
     /// <summary>All limits: those of users, then those of prefixes.</summary>
     public IReadOnlyList<ActiveLimit> All => _table?.All ?? [];
 
@@ -101,7 +107,14 @@ internal sealed class TenantLimits
 
             while (TryReserve(request, limits, claims, out Task? answered) is { } exceeded)
             {
-                await (answered ?? throw exceeded.Refuse()).WaitAsync(cancellation).ConfigureAwait(false);
+                if (answered is null)
+                {
+                    Refused?.Invoke(claims[limits.IndexOf(exceeded)]);
+                    await exceeded.PrepareRefusalAsync().WaitAsync(cancellation).ConfigureAwait(false);
+                    throw exceeded.Refuse();
+                }
+
+                await answered.WaitAsync(cancellation).ConfigureAwait(false);
             }
         }
 
@@ -223,6 +236,8 @@ internal sealed class TenantLimits
 
             _table = limits.Count > 0 ? new LimitTable(limits) : null;
         }
+
+        Changed?.Invoke();
     }
 
     /// <summary>

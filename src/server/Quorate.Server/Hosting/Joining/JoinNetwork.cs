@@ -75,15 +75,11 @@ internal sealed class JoinNetwork : IJoinNetwork
         IPAddress.TryParse(endpoint.Address ?? ClientEndpoint.Parse(endpoint.Url).Host, out IPAddress? address)
         && !LocalAddresses.Contains(address);
 
-    /// <summary>
-    /// Tests the credentials by listing the roles. That changes nothing, but needs the root role just as a change of membership
-    /// does.
-    /// </summary>
+    /// <summary>Tests whether the credentials have the root role, which a change of membership needs.</summary>
     public Task CheckCredentialsAsync(JoinEndpoint endpoint, CancellationToken cancellation)
     {
         _tokens.TryRemove(endpoint, out _);
-        return ReadOrExplainAsync(endpoint, () => InvokeAsync(endpoint, (calls, options) =>
-            new Protocol.Auth.AuthClient(calls).RoleListAsync(new AuthRoleListRequest(), options), s_changeTimeout, cancellation),
+        return ReadOrExplainAsync(endpoint, () => InvokeAsync(endpoint, RootRoleCheck.Start, s_changeTimeout, cancellation),
             s_timeout, cancellation);
     }
 

@@ -145,6 +145,7 @@ internal static class ComponentOptionsFactory
         string retention = kept.Period > TimeSpan.Zero ? GoDuration.Format(kept.Period) : $"{Math.Max(kept.Revisions, 0)}";
         return new(string.Join(' ',
             $"{options.Clustering.AutoCompactionRetention.Name}={retention}",
+            $"{options.Logging.AuditLog.Name}={(options.Logging.AuditLog.Value is { Length: > 0 } ? "on" : "off")}",
             Protection(security.ClientCertAuth, security.DemandsClientCertificate,
                 [.. options.ClientListenUrls, .. options.Member.ListenClientHttpUrls.Value]),
             Protection(security.PeerClientCertAuth, security.DemandsPeerCertificate, options.PeerListenUrls),

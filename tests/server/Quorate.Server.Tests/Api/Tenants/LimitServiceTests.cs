@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Net;
 using System.Security.Cryptography;
 using Grpc.Core;
@@ -78,10 +79,41 @@ public sealed class LimitServiceTests : IAsyncLifetime
         _server.Keys.Put(put);
         long revision = _server.Keys.Put(put).Header.Revision;
         _auth.RoleAdd(new AuthRoleAddRequest { Name = "quorate-limit:bytes=2500:/a/" });
-        Assert.Equal((8, "etcdserver: limit exceeded: prefix \"/a/\" is limited to 2500 bytes and has 2000; "
-            + "overwritten and deleted values count until they are compacted"), Failure(() => _server.Keys.Put(put)));
+        Assert.Equal((8, "etcdserver: limit exceeded: prefix \"/a/\" is limited to 2500 bytes and has 2000, of which 1000 are "
+            + "history; overwritten and deleted values count until etcdctl compact or --auto-compaction-retention frees them"),
+            Failure(() => _server.Keys.Put(put)));
+        Assert.Contains(_server.Member.Verdict.Concerns, each => each.Kind == ConcernKind.LimitReached);
         _server.Keys.Compact(new CompactionRequest { Revision = revision });
         _server.Keys.Put(put);
+    }
+
+    [Fact]
+    public async Task The_metrics_count_the_load_of_a_user_by_name_only_while_it_has_a_limit()
+    {
+        _limits.LimitSet(Request((Kind.Leases, "a", 1), (Kind.Watchers, "a", 1)));
+        Enable();
+        Headers root = LogIn("root"), user = LogIn("a");
+        var put = new PutRequest { Key = Bytes("/a/k"), Value = Bytes(new string('v', 100_000)) };
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> watch = new Watch.WatchClient(_server.Channel).Watch(user);
+        await AskAsync(watch, new WatchRequest { CreateRequest = new WatchCreateRequest { Key = put.Key } });
+        _server.Keys.Put(put, root);
+        _server.Keys.Range(new RangeRequest { Key = put.Key }, user);
+        Assert.True(await watch.ResponseStream.MoveNext());
+
+        // The user has logged in, watched and read. Its limits change without an effect on its counters.
+        await Eventually.HoldsAsync(() => Count("calls", "a") == 3 && Count("response_bytes", "a") / 100_000 == 2
+            && Count("request_bytes", "all others") / 100_000 == 1);
+        _limits.LimitDelete(Request((Kind.Leases, "a", 0)), root);
+        Assert.Equal((3, 0), (Count("calls", "a"), Count("request_bytes", "a") / 1000));
+        Assert.DoesNotContain("user=\"root\"", _server.Metrics.ToString());
+
+        _limits.LimitDelete(Request((Kind.Watchers, "a", 0)), LogIn("root"));
+        Assert.DoesNotContain("user=\"a\"", _server.Metrics.ToString());
+        Assert.Equal(0, Count("response_bytes", "all others") / 100_000);
+
+        long Count(string name, string user) => (long)double.Parse(_server.Metrics.ToString()!.Split('\n')
+            .Single(line => line.StartsWith($"quorate_user_{name}_total{{user=\"{user}\"}} ", StringComparison.Ordinal))
+            .Split(' ')[^1], CultureInfo.InvariantCulture);
     }
 
     /// <summary>Also checks that auth tokens stay valid when the same limits are set again.</summary>

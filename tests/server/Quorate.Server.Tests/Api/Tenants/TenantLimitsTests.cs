@@ -51,6 +51,74 @@ public sealed class TenantLimitsTests
         Assert.Equal((0, 2), (Used, Limits.All.Single().Refusals));
     }
 
+    [Fact]
+    public void A_refusal_says_how_many_bytes_are_history()
+    {
+        Set("bytes=3100:/a/");
+        Assert.True(Passes(Put("/a/1")) && Passes(Put("/a/2")) && Passes(Put("/a/2")));
+        Assert.Contains("has 3000, of which 1000 are history", Refusal());
+
+        Assert.True(Passes(new InternalRaftRequest { DeleteRange = new DeleteRangeRequest { Key = Bytes("/a/1") } }));
+        Assert.Contains("has 3068, of which at least 1000 are history", Limits.All.Single().Refuse().Message);
+        Assert.Contains("has 3068, of which 2068 are history", Refusal());
+
+        Compact();
+        Assert.True(Passes(Put("/a/3")) && Passes(Put("/a/4")));
+        Assert.Contains("has 3000, of which 0 are history", Refusal());
+
+        string Refusal() => Assert.Throws<EtcdException>(() => _cluster.Wait(Begin(Put("/a/k")))).Message;
+    }
+
+    [Theory]
+    [InlineData("bytes=2050:/a/", "The prefix \"/a/\" is at its limit of 2050 bytes")]
+    [InlineData("keys=2:/a/", "The prefix \"/a/\" is at its limit of 2 keys")]
+    public void A_prefix_without_room_is_a_concern_at_every_member_until_it_has_room(string limit, string text)
+    {
+        new FullPrefixMonitor(_machine.Running, Limits).Start();
+        Set(limit, "keys=0:/frozen/", "leases=0:u");
+        Assert.True(Passes(Put("/a/1")));
+        Assert.Empty(ConcernsAfter(seconds: 5));
+
+        Assert.True(Passes(Put("/a/2")));
+        Concern concern = Assert.Single(ConcernsAfter(seconds: 5));
+        Assert.Equal((ConcernKind.LimitReached, false), (concern.Kind, concern.IsFault));
+        Assert.StartsWith(text, concern.Text);
+        Assert.All(_cluster.Machines, machine => Assert.Equal([concern], machine.Running.Verdict.Concerns));
+
+        Assert.True(Passes(new InternalRaftRequest { DeleteRange = new DeleteRangeRequest { Key = Bytes("/a/1") } }));
+        Compact();
+        Assert.Empty(ConcernsAfter(seconds: 5));
+    }
+
+    [Fact]
+    public void A_prefix_that_has_refused_a_write_is_a_concern_for_some_minutes_or_until_its_limit_is_gone()
+    {
+        new FullPrefixMonitor(_machine.Running, Limits).Start();
+        Set("bytes=900:/a/");
+        Assert.False(Passes(Put("/a/k")));
+        Assert.Single(ConcernsAfter(seconds: 0));
+        Assert.Single(ConcernsAfter(seconds: 170));
+        Assert.Empty(ConcernsAfter(seconds: 20));
+
+        Assert.False(Passes(Put("/a/k")));
+        Assert.Single(ConcernsAfter(seconds: 0));
+        Assert.True(Passes(new InternalRaftRequest { AuthRoleDelete = new() { Role = "quorate-limit:bytes=900:/a/" } }));
+        Assert.Empty(ConcernsAfter(seconds: 0));
+    }
+
+    [Fact]
+    public void Many_full_prefixes_with_long_names_leave_room_in_the_report_of_a_member()
+    {
+        new FullPrefixMonitor(_machine.Running, Limits).Start();
+        Set([.. Enumerable.Range(0, 10).Select(number => $"bytes=1:/{number}{new string('x', 1000)}")]);
+
+        IReadOnlyList<Concern> concerns = ConcernsAfter(seconds: 5);
+
+        Assert.Equal(4, concerns.Count);
+        Assert.StartsWith("More prefixes are at their limits", concerns[^1].Text);
+        Assert.InRange(_machine.Running.Report.CalculateSize(), 0, 1200);
+    }
+
     [Theory]
     [InlineData("bytes=3000:/a/")]
     [InlineData("keys=3:/a/")]
@@ -257,6 +325,12 @@ public sealed class TenantLimitsTests
     {
         Assert.All(limits, limit => Assert.True(Passes(Role(limit))));
         Measure();
+    }
+
+    private IReadOnlyList<Concern> ConcernsAfter(int seconds)
+    {
+        _cluster.RunFor(TimeSpan.FromSeconds(seconds));
+        return _machine.Running.Verdict.Concerns;
     }
 
     private void Compact()
