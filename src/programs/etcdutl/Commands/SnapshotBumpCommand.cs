@@ -1,7 +1,6 @@
 using Quorate.Backup.Offline;
 using Quorate.Backup.Restore;
 using Quorate.CommandLine;
-using Quorate.Tools;
 
 namespace Quorate.Etcdutl.Commands;
 
