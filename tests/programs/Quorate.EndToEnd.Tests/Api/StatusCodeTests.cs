@@ -52,6 +52,9 @@ public sealed class StatusCodeTests
     /// <summary>Returns Go's code, except for the differences that the compatibility page lists.</summary>
     private static string ExpectedCode(string state, string method, string answerOfGo) => (state, method, answerOfGo) switch
     {
+        // These are linearizable reads here, not proposals, and so fail as a Range does.
+        ("no leader", "UserGet" or "UserList" or "RoleGet" or "RoleList", _) => "14",
+
         // Where etcd reports a temporary failure as UNKNOWN or not at all, Quorate gives the code that invites a retry.
         (_, _, "2 etcdserver: request timed out") => "14",
         (_, _, "2 context deadline exceeded") => "4",
