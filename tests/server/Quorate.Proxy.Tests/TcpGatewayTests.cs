@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
@@ -44,6 +45,58 @@ public sealed class TcpGatewayTests
         await running;
     }
 
+    [Fact]
+    public async Task Clients_that_stop_reading_hold_a_bounded_total_of_memory_delay_no_other_and_lose_no_byte()
+    {
+        const int Clients = 2 * SocketForwarder.MaxHolding, SocketBuffer = 16 << 10;
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(TestContext.Current.CancellationToken);
+        using var entry = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        entry.SendBufferSize = SocketBuffer;
+        entry.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+        entry.Listen();
+        using var member = new TcpListener(IPAddress.Loopback, 0);
+        member.Start();
+        var target = new SrvMemberAddress("127.0.0.1", ((IPEndPoint)member.LocalEndpoint).Port, 0, 0, IsSecure: false);
+        var buffers = new CountingPool();
+        Task running = new TcpGateway(entry, [target], TimeSpan.FromMinutes(1), TimeProvider.System, EtcdLog.Default)
+        {
+            Forwarder = new SocketForwarder(buffers),
+        }.RunAsync(ending.Token);
+        byte[] content = new byte[512 << 10], received = new byte[content.Length];
+        new Random(1).NextBytes(content);
+        List<(TcpClient Client, Task Sent)> stalled = [];
+        for (int number = 0; number < Clients; number++)
+        {
+            var client = new TcpClient(AddressFamily.InterNetwork) { ReceiveBufferSize = SocketBuffer };
+            await client.ConnectAsync((IPEndPoint)entry.LocalEndPoint!, ending.Token);
+            stalled.Add((client, SendAsync(await member.AcceptSocketAsync(ending.Token))));
+            await client.GetStream().ReadExactlyAsync(received.AsMemory(0, 1), ending.Token);
+        }
+
+        await Eventually.HoldsAsync(() => buffers.Bytes <= (SocketForwarder.MaxHolding * SocketForwarder.BufferSize) + Clients,
+            () => $"{buffers.Bytes} bytes are held");
+
+        // The last clients read first, while the first ones still hold the buffers.
+        foreach ((TcpClient client, Task sent) in Enumerable.Reverse(stalled))
+        {
+            await client.GetStream().ReadExactlyAsync(received.AsMemory(1), ending.Token);
+            Assert.True(received.AsSpan().SequenceEqual(content));
+            Assert.Equal(0, await client.GetStream().ReadAsync(new byte[1], ending.Token));
+            await sent;
+            client.Dispose();
+        }
+
+        await Eventually.HoldsAsync(() => buffers.Bytes == 0);
+        await ending.CancelAsync();
+        await running;
+
+        async Task SendAsync(Socket socket)
+        {
+            using var stream = new NetworkStream(socket, ownsSocket: true);
+            await stream.WriteAsync(content, ending.Token);
+        }
+    }
+
     /// <summary>
     /// Waits until /proc/net/tcp shows the keepalive timer for a connection. While sent data is unacknowledged, that file shows
     /// the retransmission timer instead. The file is no snapshot: while other sockets open and close, it omits and repeats lines.
@@ -63,5 +116,20 @@ public sealed class TcpGatewayTests
                 .Select(parts => parts[5].Split(':')[0]).FirstOrDefault("missing");
             return timer == KeepAlive;
         }, () => $"the timer of the connection from {localPort} to {remotePort} is {timer}, not {KeepAlive}");
+    }
+
+    private sealed class CountingPool : ArrayPool<byte>
+    {
+        private long _bytes;
+
+        public long Bytes => Volatile.Read(ref _bytes);
+
+        public override byte[] Rent(int minimumLength)
+        {
+            Interlocked.Add(ref _bytes, minimumLength);
+            return new byte[minimumLength];
+        }
+
+        public override void Return(byte[] array, bool clearArray = false) => Interlocked.Add(ref _bytes, -array.Length);
     }
 }

@@ -26,6 +26,8 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
     private readonly Supervisor _supervisor = Supervisor.ForProcess(log);
     private int _turn = -1;
 
+    public SocketForwarder Forwarder { get; init; } = new(ArrayPool<byte>.Shared);
+
     /// <summary>
     /// Lets the threads that poll the sockets forward the data themselves, because waking another thread costs more than a small
     /// message. It must be called before the process creates its first socket.
@@ -120,7 +122,7 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
     private static void Prepare(Socket socket)
     {
         const int IdleSeconds = 15, ProbeSeconds = 5, Probes = 3;
-        socket.NoDelay = true;
+        (socket.NoDelay, socket.Blocking) = (true, false);
         socket.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, true);
         socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, IdleSeconds);
         socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveInterval, ProbeSeconds);
@@ -208,27 +210,7 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
         return await connecting.ConfigureAwait(false);
     }
 
-    /// <summary>Forwards the bytes that have arrived. Returns false if the sender has closed its connection.</summary>
-    private static async ValueTask<bool> ForwardAsync(Socket from, Socket to, CancellationToken cancellation)
-    {
-        byte[] buffer = ArrayPool<byte>.Shared.Rent(128 << 10);
-        try
-        {
-            int count = await from.ReceiveAsync(buffer, cancellation).ConfigureAwait(false);
-            for (int sent = 0; sent < count;)
-            {
-                sent += await to.SendAsync(buffer.AsMemory(sent..count), cancellation).ConfigureAwait(false);
-            }
-
-            return count > 0;
-        }
-        finally
-        {
-            ArrayPool<byte>.Shared.Return(buffer);
-        }
-    }
-
-    private static async Task CopyAsync(Socket from, Socket to, CancellationToken cancellation)
+    private async Task CopyAsync(Socket from, Socket to, CancellationToken cancellation)
     {
         try
         {
@@ -243,7 +225,7 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
 
                 await arrival.ConfigureAwait(false);
             }
-            while (await ForwardAsync(from, to, cancellation).ConfigureAwait(false));
+            while (await Forwarder.ForwardAsync(from, to, cancellation).ConfigureAwait(false));
         }
         catch (Exception error) when (error is IOException or OperationCanceledException or ObjectDisposedException
             || IsSocketFailure(error))
