@@ -52,6 +52,8 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
     /// <summary>The revision of the last compaction whose end is committed; -1 if there is none. It is thread-safe.</summary>
     public long FinishedInDatabase => ReadRevision(MetaKeys.FinishedCompaction);
 
+    private long DataBytes => backend.DataSize + backend.UncommittedBytes;
+
     /// <summary>Makes the revisions before the given one unreadable, and queues the removal of their rows.</summary>
     public void Schedule(StoreState state, long revision)
     {
@@ -68,6 +70,7 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
         backend.Put(Buckets.Meta, MetaKeys.ScheduledCompaction, RevisionKey.Encode(revision, 0, false));
         _waiting = (revision, state.Compacted);
         state.Compacted = revision;
+        _scan?.HasSuccessor = true;
         _scan ??= NextScan(state);
     }
 
@@ -107,7 +110,7 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
             }
         }
 
-        if (!isScanned || CompactIndex(state, scan.Revision, keys))
+        if (!isScanned || CompactIndex(state, scan, keys))
         {
             return null;
         }
@@ -141,7 +144,7 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
     {
         if (state.Compacted > FinishedInDatabase)
         {
-            _scan = new CompactionScan(state, state.Compacted, previous: null);
+            _scan = new CompactionScan(state, state.Compacted, previous: null, DataBytes);
         }
         else
         {
@@ -150,10 +153,12 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
     }
 
     /// <summary>Removes the old revisions of some more keys from the index. Returns false after the last key.</summary>
-    private bool CompactIndex(StoreState state, long revision, int keys)
+    private bool CompactIndex(StoreState state, CompactionScan scan, int keys)
     {
         long start = Stopwatch.GetTimestamp();
-        bool hasMore = (_ofIndex ??= new IndexCompaction(state.Index, state.Packer, revision)).Step(keys);
+        bool hasMore = (_ofIndex ??= new IndexCompaction(state.Index, state.Packer, scan.Revision)).Step(keys);
+        double steps = 1 + state.Index.Published.Packed.RunCount + (state.Index.HistoryCount / keys);
+        scan.CleanedShare = Math.Min(scan.CleanedShare + (1 / steps), 1);
         state.Index.Publish(state.Revision);
         LastIndexStep = Stopwatch.GetElapsedTime(start);
         return hasMore;
@@ -162,7 +167,7 @@ internal sealed class CompactionQueue(Backend backend, HeapPlan heap, Action<Key
     private CompactionScan? NextScan(StoreState state)
     {
         ((long Revision, long Previous)? next, _waiting) = (_waiting, null);
-        return next is (long revision, long previous) ? new CompactionScan(state, revision, previous) : null;
+        return next is (long revision, long previous) ? new CompactionScan(state, revision, previous, DataBytes) : null;
     }
 
     private void EndPhysicalWaits(long through)

@@ -19,7 +19,8 @@ namespace Quorate.Mvcc;
 /// The revision of the previous compaction, or -1 if there was none. It is null if this one resumes after a restart or a received
 /// snapshot: some rows may be deleted already, so no hash is computed.
 /// </param>
-internal sealed class CompactionScan(StoreState state, long revision, long? previous)
+/// <param name="size">The bytes of data in the database, which is the most that the scan can read.</param>
+internal sealed class CompactionScan(StoreState state, long revision, long? previous, long size)
 {
     /// <summary>
     /// A step normally continues to the end of its last revision. It stops within a revision once it has read this many times its
@@ -35,6 +36,9 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
 
     private HistoryHash? _hash;
     private Revision _next;
+    private long _size = size;
+    private long _scannedBytes;
+    private bool _isEstimated;
     private volatile bool _isComplete;
 
     public StoreState State => state;
@@ -46,10 +50,28 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
     /// <summary>The rows that each step has found to delete, and the number of rows among which it found them.</summary>
     public ConcurrentQueue<(List<Revision> Rows, int Seen)> Obsolete { get; } = new();
 
-    /// <summary>The size of the rows that the steps have read.</summary>
-    public long ScannedBytes { get; private set; }
+    /// <summary>Any thread may read it. Until <see cref="Estimate"/>, the unread bytes are an upper bound.</summary>
+    public CompactionProgress Progress =>
+        new(_scannedBytes, _isComplete ? 0 : Math.Max(_size - _scannedBytes, 0), CleanedShare, HasSuccessor);
+
+    /// <summary>The applier sets this and the next property, for <see cref="Progress"/>.</summary>
+    public double CleanedShare { get; set; }
+
+    public bool HasSuccessor { get; set; }
 
     public KeyHash? Hash { get; private set; }
+
+    /// <summary>
+    /// Takes the history after the compaction's revision out of the unread bytes. That costs some scattered reads, so it is
+    /// done only on demand, and once.
+    /// </summary>
+    public void Estimate(BackendView view)
+    {
+        if (!_isEstimated)
+        {
+            (_size, _isEstimated) = (Math.Min(_size, _scannedBytes + view.EstimateSize(_next.Main, revision)), true);
+        }
+    }
 
     /// <summary>
     /// Reads about this many rows, or a MiB of them, and queues the obsolete ones for deletion. Returns the number and size of
@@ -86,7 +108,7 @@ internal sealed class CompactionScan(StoreState state, long revision, long? prev
 
             return true;
         }, _next.Sub);
-        ScannedBytes += bytes;
+        _scannedBytes += bytes;
         if (obsolete.Count > 0)
         {
             Obsolete.Enqueue((obsolete, seen));

@@ -20,8 +20,8 @@ internal sealed partial class Keyspace
     /// <summary>Whether <see cref="ScanCompacted"/> has work to do. It is thread-safe.</summary>
     public bool CanScanCompacted => _compactions.Scan is { IsComplete: false };
 
-    /// <summary>The size of the rows that the running compaction has read. Only the thread that scans may read it.</summary>
-    internal long ScannedBytes => _compactions.Scan?.ScannedBytes ?? 0;
+    /// <inheritdoc cref="CompactionQueue.Scan"/>
+    internal CompactionScan? RunningCompaction => _compactions.Scan;
 
     /// <summary>Whether <see cref="RemoveCompacted"/> has work to do. It is thread-safe.</summary>
     public bool CanRemoveCompacted => _compactions.Scan is { IsComplete: true } or { Obsolete.IsEmpty: false };
@@ -77,7 +77,8 @@ internal sealed partial class Keyspace
     public int ScanCompacted(int rows) => ScanCompactedRows(rows).Count;
 
     /// <summary>Like <see cref="ScanCompacted"/>, and also returns the size of the rows that it has read.</summary>
-    internal (int Count, long Bytes) ScanCompactedRows(int rows)
+    /// <param name="estimates">Whether to call <see cref="CompactionScan.Estimate"/> first.</param>
+    internal (int Count, long Bytes) ScanCompactedRows(int rows, bool estimates = false)
     {
         // Get the running scan before BeginRead takes a view of the database. A view from before the compaction began could lack
         // the last rows that the scan has to visit.
@@ -89,7 +90,17 @@ internal sealed partial class Keyspace
         IndexAndRowsView reading = BeginRead();
         try
         {
-            return reading.State == scan.State ? scan.Step(reading.Rows, rows) : default;
+            if (reading.State != scan.State)
+            {
+                return default;
+            }
+
+            if (estimates)
+            {
+                scan.Estimate(reading.Rows);
+            }
+
+            return scan.Step(reading.Rows, rows);
         }
         finally
         {

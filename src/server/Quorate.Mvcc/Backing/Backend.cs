@@ -106,6 +106,12 @@ internal sealed partial class Backend : IDisposable
     /// </summary>
     public long PendingBytes => _current.RowBytes;
 
+    /// <summary>The same for the current batch and the one that is being committed. Any thread may read it.</summary>
+    public long UncommittedBytes => PendingBytes + (Frozen?.RowBytes ?? 0);
+
+    /// <summary>The same for all batches since the database was opened or replaced. Any thread may read it.</summary>
+    public long WrittenBytes => Volatile.Read(ref _current) is var batch ? batch.EarlierRowBytes + batch.RowBytes : 0;
+
     /// <summary>The current batch, which collects new changes. Only the applier may use it.</summary>
     internal Batch Pending => _current;
 
@@ -278,7 +284,7 @@ internal sealed partial class Backend : IDisposable
             // Set the current and the frozen batch under one lock. The committer may reopen the file at any time, and then builds
             // a view from these two fields. The committed state has not changed, but each view needs a read transaction of its
             // own.
-            _current = new Batch();
+            _current = new Batch { EarlierRowBytes = WrittenBytes };
             Publish(new BackendView(_database.BeginRead(), batch, _current));
             Volatile.Write(ref _frozen, batch);
         }

@@ -126,6 +126,13 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
         return next;
     }
 
+    /// <summary>Estimates the bytes of the committed rows from one main revision through another, from a sample.</summary>
+    public long EstimateSize(long first, long last)
+    {
+        const int Leaves = 32;
+        return _rows?.EstimateSize(RevisionKey.Encode(first, 0, false), RevisionKey.Encode(last + 1, 0, false), Leaves) ?? 0;
+    }
+
     /// <inheritdoc cref="Backend.Read"/>
     public IEnumerable<(byte[] Key, byte[] Value)> Read(byte[] bucket)
     {

@@ -58,6 +58,9 @@ internal sealed class Batch
 
     public long RowBytes { get; private set; }
 
+    /// <summary>The sum of <see cref="RowBytes"/> over all earlier batches of the backend.</summary>
+    public long EarlierRowBytes { get; init; }
+
     /// <summary>
     /// The approximate memory use in bytes, including the parts of the key index that large deletions keep alive.
     /// </summary>

@@ -73,7 +73,7 @@ internal sealed class Applier : Worker
         Inbox = local.Inbox;
         _committer = committer;
         committer.Applier = this;
-        _batches = new CommitBatchPolicy(local, stores.Backend, committer, Describe);
+        _batches = new CommitBatchPolicy(local, stores.Backend, stores.Alarms, committer, Describe);
         _v2 = new V2KeysGuard(local, stores.Cluster);
         _tokens = new SimpleTokenFile(local.Options, stores, local.Log);
         _tokens.Load();

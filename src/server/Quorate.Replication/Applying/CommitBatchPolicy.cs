@@ -16,7 +16,7 @@ namespace Quorate.Replication.Applying;
 /// The committer runs the waiting actions after that batch is durable, and before it commits another one.
 /// </remarks>
 /// <param name="describe">Returns the state at the last applied entry.</param>
-internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, DatabaseWorker committer,
+internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, AlarmStore alarms, DatabaseWorker committer,
     Func<CapturedState> describe)
 {
     /// <summary>A batch is full, and is committed without further delay, once its changed rows take this many bytes.</summary>
@@ -49,6 +49,9 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
     private readonly MemberState _state = local.State;
     private readonly List<Action<CapturedState>> _captures = [];
     private long _lastFreeze = local.Options.Time.GetTimestamp();
+
+    /// <summary>The <see cref="CompactionBrake.Granted"/> that was published last.</summary>
+    private double _granted;
 
     /// <summary>The number of changes in the current batch, and when it last grew.</summary>
     private (int Count, long Since) _changes;
@@ -127,9 +130,33 @@ internal sealed class CommitBatchPolicy(MemberContext local, Backend backend, Da
     /// Publishes and returns how many bytes the member loop may still propose for callers that write much. It reaches 0 before
     /// the applier itself has to wait for the disk, which would delay all callers.
     /// </summary>
-    public long PublishBatchRoom() => _state.BatchRoom = HasBatches(ManyBatches - SpareBatches) || Exceeds(2.0 / 5)
-        ? 0
-        : Math.Max(Math.Min((ManyBatches - SpareBatches) * (long)BatchBytes, committer.WriteAllowance) - backend.PendingBytes, 0);
+    public long PublishBatchRoom()
+    {
+        PublishBrake();
+        return _state.BatchRoom = HasBatches(ManyBatches - SpareBatches) || Exceeds(2.0 / 5)
+            ? 0
+            : Math.Max(((ManyBatches - SpareBatches) * (long)BatchBytes) - backend.PendingBytes, 0);
+    }
+
+    /// <summary>
+    /// Tells the member loop what a running compaction allows. During a space alarm there is no brake, because only deletions are
+    /// accepted then.
+    /// </summary>
+    private void PublishBrake()
+    {
+        CompactionBrake? brake = committer.UpdateBrake();
+        long before = _state.BrakeAllowance, allowance = brake is { } on && !alarms.HasNoSpace ? on.Allowance : long.MaxValue;
+        double granted = brake?.Granted ?? 0;
+
+        // A larger allowance holds nothing back, because the batches have less room.
+        bool hasEased = before < ManyBatches * (long)BatchBytes && (allowance > before || granted > _granted);
+        _state.BrakeGrants += hasEased ? (long)Math.Clamp(granted - _granted, 0, ManyBatches * (long)BatchBytes) : 0;
+        (_state.BrakeAllowance, _granted) = (allowance, granted);
+        if (hasEased)
+        {
+            local.Inbox.Wake();
+        }
+    }
 
     /// <summary>
     /// Begins a commit for the actions queued by <see cref="Capture"/>. Returns false if another commit is running.

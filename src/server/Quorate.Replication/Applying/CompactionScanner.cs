@@ -5,51 +5,38 @@ namespace Quorate.Replication.Applying;
 
 /// <summary>
 /// Runs the committer's part of a compaction, the scan of the history, between commits. The scan yields to writes, but they pay
-/// for the history that they make: each committed byte owes some scanned bytes, whatever the pauses. It belongs to the
-/// committer's thread.
+/// for the history that they make: each committed byte owes some scanned bytes, whatever the pauses. If the room in the quota or
+/// on the disk demands more, as <see cref="CompactionBrake"/> judges, the scan stops pausing, and then delays commits. It belongs
+/// to the committer's thread, except for <see cref="UpdateBrake"/>.
 /// </summary>
-/// <remarks>
-/// A scan may have to read the whole database before it frees anything, and must end before the writes have used the room that is
-/// left in the quota and on the disk. So it needs to read unread / room bytes for each written one. It aims at more, in
-/// one short run after each commit. Only if it falls behind the need itself does it delay commits, and then slow the writes down.
-/// </remarks>
 internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, MemberOptions options)
 {
     /// <summary>
     /// The bytes that the scan aims to read for each written one, so that it ends before the database has grown by a sixteenth.
-    /// It also limits the need, or the last bytes of room would stop the deletions that could make more.
     /// </summary>
     private const int Aim = 16;
 
-    /// <summary>The largest batch. Debt for more is forgiven, so that the writes recover soon after a slow disk has.</summary>
-    private const long MaxUnpaidBytes = 40L << 20;
-
-    /// <summary>The longest time for which the aim delays the next commit. Writes hardly notice that.</summary>
+    /// <summary>The longest time for which a run normally delays the next commit. Writes hardly notice that.</summary>
     private static readonly TimeSpan s_longestRun = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>The same for the need. It is well below the timeout of a write.</summary>
+    /// <summary>The same while the scan is behind the writes. It is well below the timeout of a write.</summary>
     private static readonly TimeSpan s_longestUrgentRun = TimeSpan.FromSeconds(1);
 
     private readonly long _quota = Quota.Of(options.QuotaBackendBytes);
     private readonly BackgroundPace _pace = new(keyspace, options.Time) { FreesMemory = true };
     private readonly TimeProvider _time = options.Time;
+    private readonly Lock _brakeLock = new();
+
+    /// <summary>The brake, and the compaction to which it belongs. The reference is weak, because that has an index.</summary>
+    private readonly WeakReference<CompactionScan?> _braked = new(null);
+    private CompactionBrake _brake;
 
     /// <summary>The bytes that the aim still demands. Until the next commit, it is negative if the scan has done more.</summary>
     private long _debt;
-
-    /// <summary>The same for the need, and so a part of <see cref="_debt"/>.</summary>
-    private long _urgentDebt;
     private int _stepsSinceCommit;
-
-    /// <summary>
-    /// The size of the database when the scan began, which is all that it reads, and a quarter of the room then. That is kept for
-    /// the writes in flight, and for the time until the removals are committed.
-    /// </summary>
-    private (long Size, long Reserve) _start;
 
     /// <summary>The pause that an explicit --compaction-sleep-interval demands after the last run, and its start.</summary>
     private (TimeSpan Length, long Since) _explicitPause;
-    private long _allowance = long.MaxValue;
 
     /// <summary>
     /// Whether the scan may continue. A commit needs free space for copies of all pages from which rows were removed. So once the
@@ -61,57 +48,65 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
             || (backend.PendingOperations == 0 && !keyspace.CanRemoveCompacted));
 
     /// <summary>The time until the next run; zero or less if it is due.</summary>
-    public TimeSpan DueIn => _debt > 0 ? _explicitPause.Length - _time.GetElapsedTime(_explicitPause.Since) : _pace.DueIn;
+    public TimeSpan DueIn =>
+        MustHurry(UpdateBrake()) ? _explicitPause.Length - _time.GetElapsedTime(_explicitPause.Since) : _pace.DueIn;
 
-    /// <summary>
-    /// The bytes that a batch may hold before callers that write much must wait. While runs have too little time or disk space
-    /// to pay the urgent debt, it is what the last one has paid for. Any thread may read it.
-    /// </summary>
-    public long Allowance => keyspace.CanScanCompacted ? Volatile.Read(ref _allowance) : long.MaxValue;
-
-    /// <summary>The bytes to scan for each written byte, so that the scan ends before the room does.</summary>
-    private double Need =>
-        Math.Min((double)Math.Max(_start.Size - keyspace.ScannedBytes, 1) / Math.Max(Room - _start.Reserve, 1), Aim);
-
-    private long Room => Math.Min(_quota - backend.QuotaSize, options.Disk?.Spare ?? long.MaxValue);
-
-    /// <summary>Records a commit that has added rows of this many bytes.</summary>
-    public void NoteCommit(long bytes)
+    /// <summary>Returns the brake for the present progress and room; null if no compaction runs. It is thread-safe.</summary>
+    public CompactionBrake? UpdateBrake()
     {
-        NoteStart();
-        (_debt, _urgentDebt) = keyspace.CanScanCompacted ? (Owe(_debt, Aim), Owe(_urgentDebt, Need)) : (0, 0);
-        _stepsSinceCommit = 0;
+        if (!keyspace.IsCompacting)
+        {
+            return null;
+        }
 
-        long Owe(long debt, double price) => (long)Math.Clamp(debt + (price * bytes), 0, price * MaxUnpaidBytes);
+        lock (_brakeLock)
+        {
+            if (keyspace.RunningCompaction is not { } scan)
+            {
+                return null;
+            }
+
+            // Read the uncommitted bytes before the size, so that a commit in between counts twice rather than not at all.
+            long written = backend.WrittenBytes, uncommitted = backend.UncommittedBytes;
+            long room = Math.Min(_quota - backend.QuotaSize, options.Disk?.Spare ?? long.MaxValue) - uncommitted;
+            if (!_braked.TryGetTarget(out CompactionScan? braked) || braked != scan)
+            {
+                _braked.SetTarget(scan);
+                _brake = new CompactionBrake(written);
+            }
+
+            return _brake = _brake.Next(written, room, scan.Progress);
+        }
     }
 
-    /// <summary>Makes one step of the scan, and more while a debt remains.</summary>
-    /// <param name="stepped">Called after each step, which may have found rows to remove.</param>
+    /// <summary>Records a commit that has added rows of this many bytes.</summary>
+    public void NoteCommit(long bytes) =>
+        (_debt, _stepsSinceCommit) = (keyspace.CanScanCompacted ? Math.Max(_debt + (Aim * bytes), 0) : 0, 0);
+
+    /// <summary>Makes one step of the scan, and more while a debt remains or the room demands it.</summary>
+    /// <param name="stepped">Called after each step, which may have found rows to remove and granted room to writes.</param>
     public void Run(Action stepped)
     {
-        long began = _time.GetTimestamp(), rows = 0, owed = _debt;
+        long began = _time.GetTimestamp(), rows = 0;
+        CompactionBrake? brake = UpdateBrake();
         bool isOver;
-        NoteStart();
         _ = _pace.TryBegin();
         do
         {
-            (int read, long bytes) = keyspace.ScanCompactedRows(options.CompactionBatchLimit);
+            (int read, long bytes) = keyspace.ScanCompactedRows(options.CompactionBatchLimit, brake is { IsPressing: true });
             (rows, _stepsSinceCommit) = (rows + read, _stepsSinceCommit + 1);
 
             // A step without rows has walked the index instead, which takes about as long as a full one.
-            long paid = read > 0 ? bytes : BackgroundPace.BytesPerStep;
-            (_debt, _urgentDebt) = (_debt - paid, _urgentDebt - paid);
+            _debt -= read > 0 ? bytes : BackgroundPace.BytesPerStep;
             stepped();
-            isOver = _time.GetElapsedTime(began) >= (_urgentDebt > 0 ? s_longestUrgentRun : s_longestRun);
+            brake = UpdateBrake();
+            isOver = _time.GetElapsedTime(began) >= (brake is { IsBehind: true } ? s_longestUrgentRun : s_longestRun);
         }
-        while (_debt > 0 && !isOver && HasWork
+        while (MustHurry(brake) && !isOver && HasWork
             && !(options.HasCompactionSleepInterval && rows >= options.CompactionBatchLimit));
 
-        bool isBehind = _urgentDebt > 0 && (isOver || !HasWork);
-        Volatile.Write(ref _allowance, isBehind ? (long)((owed - _debt) / Need) : long.MaxValue);
-
         // What a run had no time to pay of the aim is forgiven, or a trickle of writes would give a slow disk to the scan alone.
-        _debt = isOver ? Math.Min(_debt, Math.Max(_urgentDebt, 0)) : _debt;
+        _debt = isOver ? Math.Min(_debt, 0) : _debt;
 
         // The configured pause is meant for a full batch of rows. A run that has scanned fewer, because they were large, pauses
         // for a proportionally shorter time.
@@ -120,5 +115,5 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
         _explicitPause = (options.HasCompactionSleepInterval ? pause : TimeSpan.Zero, _time.GetTimestamp());
     }
 
-    private void NoteStart() => _start = keyspace.ScannedBytes == 0 ? (backend.QuotaSize, Math.Max(Room, 0) / 4) : _start;
+    private bool MustHurry(CompactionBrake? brake) => _debt > 0 || brake is { IsPressing: true } or { IsBehind: true };
 }

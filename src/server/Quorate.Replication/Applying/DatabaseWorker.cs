@@ -88,8 +88,8 @@ internal sealed class DatabaseWorker : Worker
 
     public bool IsDefragmenting => Volatile.Read(ref _defragmentation) is not null;
 
-    /// <inheritdoc cref="CompactionScanner.Allowance"/>
-    public long WriteAllowance => _scanner.Allowance;
+    /// <inheritdoc cref="CompactionScanner.UpdateBrake"/>
+    public CompactionBrake? UpdateBrake() => _scanner.UpdateBrake();
 
     /// <summary>
     /// Has the committer's thread commit the batch that the applier has just frozen, and then run the actions before the next

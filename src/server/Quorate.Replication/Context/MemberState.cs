@@ -15,6 +15,8 @@ internal sealed class MemberState
     private ulong _lastingBacklog;
     private long _leaderSince;
     private long _batchRoom = long.MaxValue;
+    private long _brakeAllowance = long.MaxValue;
+    private long _brakeGrants;
     private long _delayMs;
     private bool _leads;
     private bool _canReadLocally;
@@ -38,6 +40,12 @@ internal sealed class MemberState
     /// back the proposals of callers that write much when this reaches 0.
     /// </summary>
     public long BatchRoom { get => Volatile.Read(ref _batchRoom); set => Volatile.Write(ref _batchRoom, value); }
+
+    /// <summary>How many more bytes may be applied before the writes are too far ahead of a running compaction.</summary>
+    public long BrakeAllowance { get => Volatile.Read(ref _brakeAllowance); set => Volatile.Write(ref _brakeAllowance, value); }
+
+    /// <summary>A count of the bytes that compactions have granted to the writes while the allowance was low.</summary>
+    public long BrakeGrants { get => Volatile.Read(ref _brakeGrants); set => Volatile.Write(ref _brakeGrants, value); }
 
     /// <summary>
     /// The timestamp at which this member last learned of a new leader; 0 before the first. It stays when the leader is lost.

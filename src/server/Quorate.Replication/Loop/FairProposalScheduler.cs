@@ -32,6 +32,12 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
     /// <summary>The limit on the total cost of unapplied proposals that have bypassed the window.</summary>
     private const long MaxExpress = ProposalWindow.MinSize;
 
+    /// <summary>
+    /// The part of a compaction's grants that this member may use even if the writes of other members have used the allowance.
+    /// Without it, the member with the slowest disk would serve no write until its compaction ends.
+    /// </summary>
+    private const int OwnShare = 8;
+
     private readonly Dictionary<(Account?, ProposalQueueClass), CallerProposalQueue> _flows = [];
     private readonly Queue<CallerProposalQueue> _turns = new();
 
@@ -48,6 +54,9 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
     private long _lastNumber;
     private long _lastArrival;
     private bool _wasFull;
+
+    /// <summary>The part of this member's share of the grants that it has used or let lapse.</summary>
+    private long _usedShare;
 
     /// <summary>By how much the cost that was proposed in turns exceeds the cost that was proposed by age.</summary>
     private long _leadOfTurns;
@@ -76,6 +85,16 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
     /// </summary>
     public long Room { get; set; }
 
+    /// <summary>
+    /// The <c>MemberState.BrakeAllowance</c> and <c>BrakeGrants</c>. The brake also holds back writes that would bypass the window,
+    /// because a single caller with one write in flight can fill a database.
+    /// </summary>
+    public (long Allowance, long Grants) Brake { get; set; } = (long.MaxValue, 0);
+
+    private bool IsBraked => _inWindow + _inExpress >= Brake.Allowance;
+
+    private long ShareLeft => Math.Min((Brake.Grants / OwnShare) - _usedShare, Quantum);
+
     public void Add(PendingProposal proposal)
     {
         (Account?, ProposalQueueClass) key = (proposal.Call?.Account, proposal.Kind);
@@ -85,7 +104,10 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
         }
 
         long cost = flow.CostOf(proposal);
-        if (flow.Waiting.Count == 0 && flow.UnderWay + cost <= MaxExpressOfFlow && _inExpress + cost <= MaxExpress)
+
+        // Under the brake, an express turn may overdraw the share a little, so that a caller that writes little seldom waits.
+        if (flow.Waiting.Count == 0 && flow.UnderWay + cost <= MaxExpressOfFlow && _inExpress + cost <= MaxExpress
+            && !(IsBraked && AddsData(proposal) && ShareLeft + (2 * MaxExpressOfFlow) < cost))
         {
             _express.Enqueue(Begin(new Turn(proposal, flow, cost, IsExpress: true)));
             return;
@@ -183,6 +205,8 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
         }
     }
 
+    private static bool AddsData(PendingProposal proposal) => proposal.Request is { } request && Quota.CostOf(request) > 0;
+
     private Turn? NextTurn()
     {
         if (_express.TryDequeue(out Turn express))
@@ -193,7 +217,7 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
             return express;
         }
 
-        if (OldestFlow() is not { } oldest)
+        if (OldestFlow() is not { } oldest || (IsBraked && ShareLeft <= 0))
         {
             return null;
         }
@@ -265,6 +289,11 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
 
     private Turn Begin(Turn turn)
     {
+        if (IsBraked && AddsData(turn.Proposal))
+        {
+            _usedShare = (Brake.Grants / OwnShare) - ShareLeft + turn.Cost;
+        }
+
         Count(turn, turn.Cost);
         return turn;
     }

@@ -48,6 +48,7 @@ internal sealed class LocalProposals(MemberContext local, RaftNode node, ILoopCa
     /// </summary>
     public void Propose()
     {
+        _waiting.Brake = (local.State.BrakeAllowance, local.State.BrakeGrants);
         for (int count = 0; count < MaxEntriesInProposal && _arrived.TryDequeue(out PendingProposal? arrived); count++)
         {
             _waiting.Add(arrived);

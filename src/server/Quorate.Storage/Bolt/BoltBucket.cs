@@ -32,6 +32,13 @@ internal sealed class BoltBucket
 
     public BoltCursor Cursor() => new(_transaction, _root, RootId);
 
+    /// <summary>
+    /// Estimates the bytes of the values whose keys lie from one key to below another. It reads at most
+    /// <paramref name="samples"/> evenly spaced leaves, and is exact if the range has no more.
+    /// </summary>
+    public long EstimateSize(ReadOnlySpan<byte> from, ReadOnlySpan<byte> below, int samples) =>
+        (long)EstimateSize(_root, from, below, samples, depth: 0);
+
     internal Page ChildOf(Page branch, int index) => _transaction.PageAt(branch.Child(index));
 
     /// <summary>Returns the leaf page that contains the key, if the bucket has the key.</summary>
@@ -53,5 +60,34 @@ internal sealed class BoltBucket
         }
 
         return page;
+    }
+
+    private double EstimateSize(Page page, ReadOnlySpan<byte> from, ReadOnlySpan<byte> below, int samples, int depth)
+    {
+        double sum = 0;
+        if (page.IsLeaf)
+        {
+            for (int index = page.Find(from).Index, end = page.Find(below).Index; index < end; index++)
+            {
+                sum += page.Value(index).Length;
+            }
+
+            return sum;
+        }
+
+        if (depth > BoltCursor.MaxDepth)
+        {
+            throw _transaction.Database.Damaged(page.Id, "the tree is too deep");
+        }
+
+        int first = page.FindChild(from), children = Math.Max(page.FindChild(below) - first + 1, 1);
+        int visited = Math.Min(children, samples);
+        for (int sample = 0; sample < visited; sample++)
+        {
+            Page child = ChildOf(page, first + (int)((sample + 0.5) * children / visited));
+            sum += EstimateSize(child, from, below, samples / visited, depth + 1);
+        }
+
+        return sum * children / visited;
     }
 }

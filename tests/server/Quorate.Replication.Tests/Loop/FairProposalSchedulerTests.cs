@@ -154,13 +154,47 @@ public sealed class FairProposalSchedulerTests
             .Where(caller => caller != old).Take(12).Select(caller => caller == large ? 'L' : 's')));
     }
 
-    private void Add(Account caller, int size)
+    [Fact]
+    public void The_brake_holds_back_a_caller_with_one_write_in_flight_but_not_one_that_deletes()
+    {
+        Account writer = _accounts.Create(), deleter = _accounts.Create();
+        _scheduler.Brake = (Allowance: 0, Grants: 0);
+        int written = 0;
+        for (Add(writer, 20_000); written < 100 && Step() is [_]; written++)
+        {
+            Add(writer, 20_000);
+        }
+
+        Add(deleter, 100, addsData: false);
+        Assert.Equal((3, deleter), (written, Step().Single().Caller));
+
+        _scheduler.Brake = (Allowance: 1, Grants: 0);
+        Assert.Equal(writer, Step().Single().Caller);
+    }
+
+    [Fact]
+    public void A_member_gets_an_eighth_of_the_grants_although_other_members_use_the_whole_allowance()
+    {
+        Account writer = _accounts.Create();
+        Enumerable.Range(0, 100).ToList().ForEach(_ => Add(writer, 100_000 - EntryCostEstimator.PerEntry));
+        int written = 0;
+        for (int step = 1; step <= 100; step++)
+        {
+            _scheduler.Brake = (Allowance: -1, Grants: step * 80_000);
+            written += Step().Count;
+        }
+
+        Assert.Equal(10, written);
+    }
+
+    private void Add(Account caller, int size, bool addsData = true)
     {
         long cost = EntryCostEstimator.Of(size);
         var proposal = new PendingProposal
         {
             Id = 1,
             Data = default,
+            Request = addsData ? new() { Put = new() } : new() { DeleteRange = new() },
             Started = 0,
             Cancellation = default,
             Call = new Call(caller),

@@ -78,68 +78,118 @@ public sealed class CompactionPaceTests
     }
 
     /// <summary>
-    /// The database has 24 MB, a commit adds 8 MB, and each step of the scan reads about 1 MB in 100 ms. The need is then 0.01,
-    /// 0.9 or 2.8 bytes per written byte. Only the last cannot be met in a second.
+    /// The database has 24 MB, a commit adds 4 MB, and each step of the scan reads about 1 MB in 100 ms. With ample room, the scan
+    /// yields. With less, it stops pausing, and then it also delays the next commit.
     /// </summary>
     [Theory]
     [InlineData(2_000_000_000, 1, false)]
-    [InlineData(61_000_000, 7, false)]
-    [InlineData(36_500_000, 10, true)]
-    public void A_slow_scan_holds_writes_back_only_as_far_as_the_room_in_the_quota_demands(long quota, int steps, bool brakes)
+    [InlineData(100_000_000, 1, true)]
+    [InlineData(32_000_000, 10, true)]
+    public void A_slow_scan_takes_only_as_much_of_the_disk_as_the_room_in_the_quota_demands(long quota, int steps, bool hurries)
     {
         CompactionScanner scanner = BeginScan(quota);
+        Put(count: 200);
 
-        scanner.NoteCommit(400 * ValueSize);
+        scanner.NoteCommit(200 * ValueSize);
 
-        Assert.Equal((steps, brakes), (SlowRun(scanner), scanner.DueIn <= TimeSpan.Zero));
-        double size = Member.Backend.QuotaSize, roomPerByte = 0.75 * (quota - size) / (size - 10_610_000);
-        Assert.Equal(brakes, scanner.Allowance < long.MaxValue);
-        Assert.True(!brakes || Math.Abs(scanner.Allowance - (10_610_000 * roomPerByte)) < 20_000, $"{scanner.Allowance}");
-    }
-
-    [Fact]
-    public void The_need_falls_as_the_scan_nears_its_end()
-    {
-        CompactionScanner scanner = BeginScan(quota: 36_500_000);
-        for (int run = 0; run < 20; run++)
-        {
-            SlowRun(scanner);
-        }
-
-        scanner.NoteCommit(0);
-        scanner.NoteCommit(100 * ValueSize);
-
-        Assert.Equal((1, long.MaxValue), (SlowRun(scanner), scanner.Allowance));
+        Assert.Equal((steps, hurries), (SlowRun(scanner), scanner.DueIn <= TimeSpan.Zero));
     }
 
     [Fact]
     public void A_disk_that_fills_before_the_quota_holds_writes_back_too()
     {
         CompactionScanner scanner = BeginScan(quota: 2_000_000_000);
-        _cluster[0].Disk.Capacity = _cluster[0].Disk.Used + 1_000_000;
+        _cluster[0].Disk.Capacity = _cluster[0].Disk.Used + 300_000_000;
         Member.Options.Disk!.Update(Member.Backend.Size, freePages: 0);
 
-        scanner.NoteCommit(400 * ValueSize);
-        SlowRun(scanner);
-
-        Assert.InRange(scanner.Allowance, 1, 400 * ValueSize);
+        Assert.InRange(Member.Options.Disk.Spare, 1, 500_000_000);
+        Assert.Equal(Member.Options.Disk.Spare / 4.0, scanner.UpdateBrake()!.Value.Allowance, tolerance: 1000);
     }
 
     [Fact]
-    public void The_brake_ends_when_the_debt_is_paid_and_steps_between_commits_count_as_payment()
+    public void Steps_between_commits_count_as_payment()
     {
-        CompactionScanner scanner = BeginScan(quota: 30_000_000);
-        scanner.NoteCommit(130 * ValueSize);
-        Assert.Equal(10, SlowRun(scanner));
-        Assert.NotEqual(long.MaxValue, scanner.Allowance);
+        CompactionScanner scanner = BeginScan(quota: 2_000_000_000);
+        Assert.Equal(1, SlowRun(scanner));
+
+        scanner.NoteCommit(2 * ValueSize);
+
+        Assert.True(scanner.DueIn > TimeSpan.Zero);
+    }
+
+    [Theory]
+    [InlineData(2_000_000_000, 35_000_000, 38_000_000)]
+    [InlineData(60_000_000, 11_000_000, 13_000_000)]
+    public void The_length_of_a_scan_is_sampled_only_if_the_room_is_short(long quota, long least, long most)
+    {
+        CompactionScanner scanner = BeginScan(quota, laterRounds: 2);
+        Put(count: 50);
 
         SlowRun(scanner);
-        Assert.Equal(long.MaxValue, scanner.Allowance);
 
-        scanner = new CompactionScanner(Member.Keyspace, Member.Backend, Member.Options with { Time = _time });
-        Assert.Equal(1, SlowRun(scanner));
-        scanner.NoteCommit(2 * ValueSize);
-        Assert.True(scanner.DueIn > TimeSpan.Zero);
+        Mvcc.CompactionProgress progress = Member.Keyspace.RunningCompaction!.Progress;
+        Assert.InRange(progress.Read + progress.Unread, least, most);
+    }
+
+    /// <summary>
+    /// The scan reads 12 of 48 MB. Meanwhile 4.8 MB are written, and there is room for 8. A scan of all would allow half of that.
+    /// </summary>
+    [Fact]
+    public void History_after_the_compacted_revision_delays_no_write()
+    {
+        Start(options => options with { QuotaBackendBytes = 57_500_000 });
+        Fill();
+        long mark = Member.Keyspace.Revision;
+        Fill();
+        Fill();
+        Fill();
+        Compact(mark);
+
+        for (int step = 0; step < 12; step++)
+        {
+            Put(count: 20);
+            ScanOneStep();
+            _cluster.RunFor(TimeSpan.FromMilliseconds(1));
+        }
+
+        Assert.False(Member.Keyspace.CanScanCompacted);
+    }
+
+    /// <summary>
+    /// The data needs 12.7 of 14 MB. The client would write 1.5 MB while the scan reads one, and has one put in flight, which
+    /// would bypass the window.
+    /// </summary>
+    [Fact]
+    public void A_nearly_full_quota_slows_a_single_writer_down_and_raises_no_alarm()
+    {
+        Start(options => options with { QuotaBackendBytes = 14_000_000 });
+        Fill();
+        _cluster[0].MayRun = loop => loop != "committer";
+        long mark = Member.Keyspace.Revision, most = 0;
+        (Task put, int puts) = (Task.CompletedTask, 0);
+        for (int step = 0; step < 100; step++)
+        {
+            for (int offered = 0; offered < 75 && put.IsCompleted; offered++)
+            {
+                Assert.True(put.IsCompletedSuccessfully);
+                if (++puts % 10 == 0)
+                {
+                    Compact(mark);
+                    mark = Member.Keyspace.Revision;
+                }
+
+                put = _cluster.Propose(_cluster[0], $"{puts % 10}", s_value);
+                _cluster.Settle();
+            }
+
+            ScanOneStep();
+            _cluster.RunFor(TimeSpan.FromMilliseconds(5));
+            Member.Backend.Commit();
+            most = Math.Max(most, Member.Backend.QuotaSize);
+        }
+
+        Assert.InRange(most, 13_000_000, 14_000_000 - (2 * ValueSize));
+        Assert.InRange(puts, 100, 1000);
     }
 
     /// <summary>The larger writes fill a batch, and the others make it due by its age.</summary>
@@ -205,13 +255,36 @@ public sealed class CompactionPaceTests
         Assert.InRange(removedBeforeLastEntry, 1, Keys);
     }
 
-    private CompactionScanner BeginScan(long quota)
+    /// <param name="laterRounds">How often all keys were rewritten after the compacted revision; 0 for once before it.</param>
+    private CompactionScanner BeginScan(long quota, int laterRounds = 0)
     {
         Start(options => options);
         Fill();
-        Fill();
-        Compact(Member.Keyspace.Revision);
-        return new(Member.Keyspace, Member.Backend, Member.Options with { Time = _time, QuotaBackendBytes = quota });
+        for (int round = 0; round < Math.Max(laterRounds, 1); round++)
+        {
+            Fill();
+        }
+
+        Compact(Member.Keyspace.Revision - (laterRounds * Keys));
+        var scanner = new CompactionScanner(Member.Keyspace, Member.Backend,
+            Member.Options with { Time = _time, QuotaBackendBytes = quota });
+        Assert.NotNull(scanner.UpdateBrake());
+        return scanner;
+    }
+
+    /// <summary>Takes the place of a committer on a slow disk, for a scan that the writes press.</summary>
+    private void ScanOneStep()
+    {
+        Member.Keyspace.ScanCompactedRows(1000, estimates: true);
+        Member.Applier.Wake();
+    }
+
+    /// <summary>Asserts that none of the puts has to wait.</summary>
+    private void Put(int count)
+    {
+        Task puts = Task.WhenAll(Enumerable.Range(0, count).Select(key => _cluster.Propose(_cluster[0], $"{key}", s_value)));
+        _cluster.Settle();
+        Assert.True(puts.IsCompletedSuccessfully);
     }
 
     /// <summary>Lets each step take 100 ms, and returns their number.</summary>
@@ -253,9 +326,9 @@ public sealed class CompactionPaceTests
         _cluster[0].MayRun = loop => loop != "committer";
         Task puts = Task.WhenAll(Enumerable.Range(first, count).Select(key => _cluster.Propose(_cluster[0], $"{key}", s_value)));
         _cluster.RunFor(TimeSpan.FromMilliseconds(100));
-        Assert.True(puts.IsCompletedSuccessfully);
         int turns = 0;
         Member.Step(loop => loop == "committer" && turns++ == 0);
         _cluster.Settle();
+        Assert.True(puts.IsCompletedSuccessfully);
     }
 }
