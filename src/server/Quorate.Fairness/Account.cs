@@ -14,6 +14,7 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
 
     private readonly PoolUsage _calls = new(budget, budget.Calls);
     private readonly PoolUsage _queues = new(budget, budget.Queues);
+    private AccountJobQueue? _diskJobs;
 
     /// <summary>The account's part of the scheduler's state. The scheduler's lock guards it.</summary>
     public AccountJobQueue Jobs { get; } = new();
@@ -30,6 +31,9 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
 
     /// <summary>Creates a job for work that may take long. The job runs in this account's turns of the scheduler.</summary>
     public Job StartJob() => new(scheduler, Jobs);
+
+    /// <summary>The code after an await of the result runs on a thread that may wait for the disk, in this account's turn.</summary>
+    public Job DiskTurnAsync() => new(FairScheduler.Disk, LazyInitializer.EnsureInitialized(ref _diskJobs, static () => new()));
 
     /// <summary>Begins to count the memory of this caller's calls on one connection.</summary>
     /// <param name="countWaiting">Called with 1 when a call begins to wait for admission, and with -1 afterwards.</param>

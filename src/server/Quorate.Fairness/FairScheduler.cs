@@ -8,7 +8,8 @@ namespace Quorate.Fairness;
 /// job that has had the least time, so a small call does not wait for the large range reads of the same user.
 /// </summary>
 /// <param name="maxThreads">With 0, nothing runs unless <see cref="RunTurn"/> is called.</param>
-internal sealed class FairScheduler(int maxThreads, TimeProvider time)
+/// <param name="name">The name of its threads.</param>
+internal sealed class FairScheduler(int maxThreads, TimeProvider time, string name = "call")
 {
     public static readonly TimeSpan Turn = TimeSpan.FromMicroseconds(500);
 
@@ -19,7 +20,7 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
     private static long t_turnEnd;
 
     private readonly Lock _gate = new();
-    private readonly DedicatedThreadPool? _threads = maxThreads > 0 ? new("call", maxThreads, kept: 2) : null;
+    private readonly DedicatedThreadPool? _threads = maxThreads > 0 ? new(name, maxThreads, kept: 2) : null;
     private readonly PriorityQueue<AccountJobQueue, long> _accounts = new();
     private readonly long _turn = (long)(Turn.TotalSeconds * time.TimestampFrequency);
 
@@ -39,6 +40,12 @@ internal sealed class FairScheduler(int maxThreads, TimeProvider time)
     /// The scheduler of this process. It may start one thread for each processor, or two on a single processor.
     /// </summary>
     public static FairScheduler Shared { get; } = new(Math.Max(2, Environment.ProcessorCount), TimeProvider.System);
+
+    /// <summary>
+    /// The scheduler of steps that wait for the disk. It has more threads, because a disk serves many reads at once, and
+    /// separate ones, so that a slow disk delays no work that is in memory.
+    /// </summary>
+    public static FairScheduler Disk { get; } = new(maxThreads: 16, TimeProvider.System, "disk-read");
 
     /// <summary>
     /// Whether a job may run its next step without queueing: it is running on this thread, and its turn has time left. If the

@@ -35,6 +35,7 @@ internal sealed partial class Keyspace
             StoreState state = Load(replacement.SetLease, replacement.MakeRoom);
             replacement.EndOld();
             state.Leases = LeaseLookupOf(state);
+            OldStates.AllowReadsOfIndex();
             Volatile.Write(ref _state, state);
         }
         finally

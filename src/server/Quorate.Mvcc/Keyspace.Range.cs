@@ -44,7 +44,7 @@ internal sealed partial class Keyspace
 
             ReadPosition position = PositionOf(request, reading.Revision);
             response.Read.Require(position);
-            response.PlanWith(response.StepsOf(message, request, position));
+            response.PlanWith(() => response.StepsOf(message, request, position));
             return response;
         }
         catch
@@ -73,7 +73,9 @@ internal sealed partial class Keyspace
             }
         }
 
-        response.PlanWith(ReadTxnSteps(request, response, reading.Compacted));
+        // The function must not capture the state, which would keep its index after the read has ended.
+        long compacted = reading.Compacted;
+        response.PlanWith(() => ReadTxnSteps(request, response, compacted));
         return response;
     }
 
@@ -84,6 +86,7 @@ internal sealed partial class Keyspace
     {
         MovableReadHold read = response.Read;
         var message = (TxnResponse)response.Message;
+        message.Responses.Clear();
         bool holds = true;
         foreach (Compare compare in request.Compare.TakeWhile(_ => holds))
         {

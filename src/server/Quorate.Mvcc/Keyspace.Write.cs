@@ -49,10 +49,7 @@ internal sealed partial class Keyspace
             return message;
         }
 
-        LazyResponse response = ResponseOf(message, BeginRead(), followsWrite: true);
-        _reads.ForEach(read => response.Read.Require(read.Position));
-        response.PlanWith(StepsOf(response, [.. _reads], _lastChanges));
-        return response;
+        return ResponseOf(message, [.. _reads], _lastChanges);
     }
 
     /// <summary>
@@ -87,6 +84,18 @@ internal sealed partial class Keyspace
         Index.Publish(revision);
         _state.Revision = revision;
         Changed?.Invoke(revision, changes);
+    }
+
+    private LazyResponse ResponseOf(IMessage message, NotedRead[] reads, int changes)
+    {
+        LazyResponse response = ResponseOf(message, BeginRead(), followsWrite: true);
+        foreach (NotedRead read in reads)
+        {
+            response.Read.Require(read.Position);
+        }
+
+        response.PlanWith(() => StepsOf(response, reads, changes));
+        return response;
     }
 
     /// <summary>

@@ -138,10 +138,9 @@ internal abstract class GrpcStreamBase(RequestHead head, ConnectionCallMemory ch
             : throw MemoryBudgetError.Error();
     }
 
-    /// <summary>Copies the next piece of a body into the output for the client, and records that as progress.</summary>
-    public void CopyPiece(IOutgoingBody body, Span<byte> output)
+    /// <summary>Records as progress that a piece of a body was copied into the output for the client.</summary>
+    public void NotePieceCopied()
     {
-        body.Fill(output);
         _held?.Touch();
         Call?.NoteProgress();
     }

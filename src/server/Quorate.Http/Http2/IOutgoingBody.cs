@@ -8,6 +8,13 @@ internal interface IOutgoingBody
     /// <summary>Writes the next bytes, until the span is full.</summary>
     void Fill(Span<byte> span);
 
+    /// <summary>Like <see cref="Fill"/>, but returns false, and stays where it was, rather than wait for the disk.</summary>
+    bool TryFill(Span<byte> span)
+    {
+        Fill(span);
+        return true;
+    }
+
     /// <summary>Starts again at the first byte.</summary>
     void Restart();
 }

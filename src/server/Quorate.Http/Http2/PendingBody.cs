@@ -12,12 +12,39 @@ internal sealed class PendingBody(IOutgoingBody body, bool isLast)
 
     public bool HasBegun => Left < body.Size;
 
+    /// <summary>
+    /// The length of the next piece if that must come from the disk; otherwise 0. The connection skips the body until the sender
+    /// has read the piece into <see cref="Loaded"/>.
+    /// </summary>
+    public int ColdLength { get; set; }
+
+    /// <summary>The next bytes of the body, if the sender has read them for the connection.</summary>
+    public ReadOnlyMemory<byte> Loaded { get; set; }
+
     /// <summary>The exception that was thrown while the body was read; null if there was none.</summary>
     public Exception? Error { get; set; }
 
     /// <summary>
-    /// Completes when the whole body is in the output buffer, and fails or is cancelled if sending is given up. It is null if the
-    /// sender did not have to wait.
+    /// Completes when the whole body is in the output buffer or a piece must come from the disk, and fails or is cancelled if
+    /// sending is given up. It is null if the sender did not have to wait.
     /// </summary>
     public TaskCompletionSource? Done { get; set; }
+
+    /// <summary>Copies the next bytes, at most those of a loaded piece. Returns false if they must come from the disk.</summary>
+    public bool TryCopy(Span<byte> span)
+    {
+        if (!Loaded.IsEmpty)
+        {
+            Loaded.Span[..span.Length].CopyTo(span);
+            Loaded = Loaded.Length > span.Length ? Loaded[span.Length..] : default;
+        }
+        else if (!body.TryFill(span))
+        {
+            ColdLength = span.Length;
+            return false;
+        }
+
+        Left -= span.Length;
+        return true;
+    }
 }

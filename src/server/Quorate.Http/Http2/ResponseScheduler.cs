@@ -85,7 +85,7 @@ internal sealed class ResponseScheduler(OutgoingFrameBuffer writer, StreamTable 
     /// <summary>Queues a stream for sending if it has something to send and its flow-control window is open.</summary>
     public void Enqueue(Http2Stream stream)
     {
-        if (!stream.IsQueued && stream.Pending is { } pending && (stream.SendWindow > 0 || pending.Left == 0))
+        if (!stream.IsQueued && stream.Pending is { ColdLength: 0 } pending && (stream.SendWindow > 0 || pending.Left == 0))
         {
             stream.IsQueued = true;
             _ready.Enqueue(stream);
@@ -108,7 +108,7 @@ internal sealed class ResponseScheduler(OutgoingFrameBuffer writer, StreamTable 
         while (HasRoom && _window > 0 && _ready.TryDequeue(out Http2Stream? stream))
         {
             stream.IsQueued = false;
-            if (stream.Pending is not { } pending)
+            if (stream.Pending is not { ColdLength: 0 } pending)
             {
                 continue;
             }
@@ -119,9 +119,9 @@ internal sealed class ResponseScheduler(OutgoingFrameBuffer writer, StreamTable 
             long count = Math.Min(Math.Min(pending.Left, room), Math.Min(_window, stream.SendWindow));
             try
             {
-                for (int length; count > 0; count -= length)
+                for (int length; count > 0 && pending.ColdLength == 0; count -= length)
                 {
-                    length = (int)Math.Min(count, Http2Frame.MaxPayload);
+                    length = (int)Math.Min(count, pending.Loaded.IsEmpty ? Http2Frame.MaxPayload : pending.Loaded.Length);
                     Copy(stream, pending, length);
                 }
             }
@@ -137,6 +137,12 @@ internal sealed class ResponseScheduler(OutgoingFrameBuffer writer, StreamTable 
                 }
 
                 pending.Done?.TrySetException(error);
+                continue;
+            }
+
+            if (pending.ColdLength > 0)
+            {
+                pending.Done?.TrySetResult();
                 continue;
             }
 
@@ -163,17 +169,22 @@ internal sealed class ResponseScheduler(OutgoingFrameBuffer writer, StreamTable 
     private void Copy(Http2Stream stream, PendingBody pending, int length)
     {
         Span<byte> room = AddData(stream, length);
+        bool isCopied = false;
         try
         {
-            stream.CopyPiece(pending.Body, room);
-            pending.Left -= length;
+            isCopied = pending.TryCopy(room);
         }
-        catch
+        finally
         {
-            writer.RemoveData(length);
-            _window += length;
-            stream.SendWindow += length;
-            throw;
+            if (!isCopied)
+            {
+                writer.RemoveData(length);
+                delivery.RecordData(-length);
+                _window += length;
+                stream.SendWindow += length;
+            }
         }
+
+        stream.NotePieceCopied();
     }
 }

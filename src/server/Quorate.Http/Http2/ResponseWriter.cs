@@ -67,38 +67,25 @@ internal sealed class ResponseWriter(
     public async Task SendAsync(Http2Stream stream, IOutgoingBody body, bool isLast, CancellationToken cancellation)
     {
         var pending = new PendingBody(body, isLast);
-        Task? done = null;
-        lock (gate)
+        while (true)
         {
-            if (stream.IsClosed)
+            Task? done = Offer(stream, pending);
+            sender.Send();
+            if (done is not null)
             {
-                throw new OperationCanceledException("the call has ended");
+                await WaitAsync(done, stream, pending, cancellation).ConfigureAwait(false);
+            }
+            else if (pending.Error is { } error)
+            {
+                throw error;
             }
 
-            if (stream.IsEvicted)
+            if (pending.ColdLength == 0)
             {
-                throw MemoryBudgetError.Error();
+                return;
             }
 
-            BeginResponse(stream);
-            stream.Pending = pending;
-            scheduler.Enqueue(stream);
-            scheduler.FillOutput();
-            if (stream.Pending == pending)
-            {
-                pending.Done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-                done = pending.Done.Task;
-            }
-        }
-
-        sender.Send();
-        if (done is not null)
-        {
-            await WaitAsync(done, stream, pending, cancellation).ConfigureAwait(false);
-        }
-        else if (pending.Error is { } error)
-        {
-            throw error;
+            await LoadAsync(stream, pending, cancellation).ConfigureAwait(false);
         }
     }
 
@@ -188,7 +175,7 @@ internal sealed class ResponseWriter(
             if (stream is { Head.GrpcMethod.IsStream: false, IsTorn: false, Pending: null or { HasBegun: false } })
             {
                 stream.IsEvicted = true;
-                stream.Pending?.Done!.TrySetException(MemoryBudgetError.Error());
+                stream.Pending?.Done?.TrySetException(MemoryBudgetError.Error());
                 stream.Pending = null;
                 return;
             }
@@ -200,6 +187,55 @@ internal sealed class ResponseWriter(
     /// <inheritdoc cref="FrameSender.WaitUntilSentAsync"/>
     public Task WaitUntilSentAsync() => sender.WaitUntilSentAsync();
 
+    /// <summary>Lets the connection copy a body. Returns null if it has finished, failed or met a cold piece at once.</summary>
+    private Task? Offer(Http2Stream stream, PendingBody pending)
+    {
+        lock (gate)
+        {
+            if (stream.IsClosed)
+            {
+                throw new OperationCanceledException("the call has ended");
+            }
+
+            if (stream.IsEvicted)
+            {
+                throw MemoryBudgetError.Error();
+            }
+
+            BeginResponse(stream);
+            (stream.Pending, pending.ColdLength, pending.Done) = (pending, 0, null);
+            scheduler.Enqueue(stream);
+            scheduler.FillOutput();
+            if (stream.Pending == pending && pending.ColdLength == 0)
+            {
+                pending.Done = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+            }
+
+            return pending.Done?.Task;
+        }
+    }
+
+    /// <summary>
+    /// Reads the cold piece of a body without the connection's lock. It keeps the bytes, because the page cache may lose them
+    /// again before the connection copies them, and the response would then never advance.
+    /// </summary>
+    private async Task LoadAsync(Http2Stream stream, PendingBody pending, CancellationToken cancellation)
+    {
+        try
+        {
+            await stream.Account.DiskTurnAsync();
+            cancellation.ThrowIfCancellationRequested();
+            byte[] piece = new byte[pending.ColdLength];
+            pending.Body.Fill(piece);
+            pending.Loaded = piece;
+        }
+        catch
+        {
+            TryWithdraw(stream, pending);
+            throw;
+        }
+    }
+
     private async Task WaitAsync(Task done, Http2Stream stream, PendingBody pending, CancellationToken cancellation)
     {
         await using CancellationTokenRegistration _ =
@@ -210,18 +246,25 @@ internal sealed class ResponseWriter(
     /// <summary>Removes a waiting response whose call was cancelled or has exceeded its deadline.</summary>
     private void CancelPending(Http2Stream stream, PendingBody pending, CancellationToken cancellation)
     {
+        if (TryWithdraw(stream, pending))
+        {
+            pending.Done!.TrySetCanceled(cancellation);
+        }
+    }
+
+    private bool TryWithdraw(Http2Stream stream, PendingBody pending)
+    {
         lock (gate)
         {
             if (stream.Pending != pending)
             {
-                return;
+                return false;
             }
 
             stream.Pending = null;
             stream.IsTorn |= pending.HasBegun;
+            return true;
         }
-
-        pending.Done!.TrySetCanceled(cancellation);
     }
 
     /// <summary>Writes the headers of a successful gRPC response if they were not sent yet.</summary>

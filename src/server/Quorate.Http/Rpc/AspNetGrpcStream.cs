@@ -97,7 +97,8 @@ internal sealed class AspNetGrpcStream : GrpcStreamBase
         for (long left = message.Size; left > 0;)
         {
             int length = (int)Math.Min(left, PieceSize);
-            CopyPiece(message, output.GetSpan(length)[..length]);
+            message.Fill(output.GetSpan(length)[..length]);
+            NotePieceCopied();
             output.Advance(length);
             left -= length;
             if ((await output.FlushAsync(cancellation).ConfigureAwait(false)).IsCompleted)

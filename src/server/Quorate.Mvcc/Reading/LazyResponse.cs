@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
+using Quorate.Storage.Bolt;
 
 namespace Quorate.Mvcc.Reading;
 
@@ -23,7 +24,9 @@ internal sealed class LazyResponse(IMessage message, MovableReadHold read, Pagin
 
     private ResponseRows? _ownRows;
     private Dictionary<object, ResponseRows>? _rowsOfParts;
-    private IEnumerator<int>? _steps;
+
+    /// <summary>Returns the steps of planning, from the first one on; null once the response is planned.</summary>
+    private Func<IEnumerable<int>>? _plan;
 
     /// <summary>
     /// The response message. Its other fields are complete once the response is planned, but its key-value pairs are left out
@@ -48,9 +51,9 @@ internal sealed class LazyResponse(IMessage message, MovableReadHold read, Pagin
 
     /// <summary>
     /// Sets the steps that plan the response, that is, find its pairs and their size. The caller builds them with
-    /// <see cref="StepsOf"/>.
+    /// <see cref="StepsOf"/>. They are begun anew if the first ones would wait for the disk.
     /// </summary>
-    public void PlanWith(IEnumerable<int> steps) => (_steps, read.IsScanning) = (steps.GetEnumerator(), true);
+    public void PlanWith(Func<IEnumerable<int>> steps) => (_plan, read.IsScanning) = (steps, true);
 
     /// <summary>
     /// Returns the steps that find the pairs for <paramref name="part"/>, which is the message itself or the response to one of
@@ -85,6 +88,34 @@ internal sealed class LazyResponse(IMessage message, MovableReadHold read, Pagin
     /// </summary>
     /// <exception cref="EtcdException">A revision cannot be read, or memory is short.</exception>
     public bool TryPlanAtOnce() => TryFinish(RangeScan.FirstBatch);
+
+    /// <summary>
+    /// Like <see cref="TryPlanAtOnce"/>, for a thread that must not wait for the disk. Returns null if it would have to;
+    /// <see cref="TryPlanFromDiskAsync"/> then does the same work.
+    /// </summary>
+    public bool? TryPlanFromCache()
+    {
+        try
+        {
+            using var scope = CachedReads.Require();
+            return TryPlanAtOnce();
+        }
+        catch (PageNotCachedException)
+        {
+            using Lock.Scope step = read.Enter();
+            (read.Steps, _ownRows, _rowsOfParts) = (null, null, null);
+            return null;
+        }
+    }
+
+    /// <summary>Runs <see cref="TryPlanAtOnce"/> on a thread that may wait for the disk.</summary>
+    public async Task<bool> TryPlanFromDiskAsync(CancellationToken cancellation)
+    {
+        Prolong();
+        await Account!.DiskTurnAsync();
+        cancellation.ThrowIfCancellationRequested();
+        return TryPlanAtOnce();
+    }
 
     /// <summary>
     /// Plans the response (finds its pairs and their size) in steps. Before each step it waits until the fair scheduler gives the
@@ -190,18 +221,18 @@ internal sealed class LazyResponse(IMessage message, MovableReadHold read, Pagin
     /// </summary>
     private bool TryFinish(int work)
     {
-        if (_steps is null)
+        if (_plan is null)
         {
             return true;
         }
 
         using Lock.Scope step = read.Enter();
         read.ThrowIfEnded();
-        for (; work > 0; work -= _steps.Current)
+        for (IEnumerator<int> steps = read.Steps ??= _plan().GetEnumerator(); work > 0; work -= steps.Current)
         {
-            if (!_steps.MoveNext())
+            if (!steps.MoveNext())
             {
-                (_steps, read.IsScanning) = (null, false);
+                (_plan, read.Steps, read.IsScanning) = (null, null, false);
                 return true;
             }
         }

@@ -32,6 +32,7 @@ internal sealed class LongReadLimiter(Func<StoreStateView> beginRead)
     private readonly Lock _gate = new();
     private readonly HashSet<LongReadHold> _holds = [];
     private bool _isChecking;
+    private bool _endsReadsOfIndex;
 
     /// <summary>Raised when a hold was ended because it kept too much memory or disk space, with the reason.</summary>
     public event Action<LongReadHold, string>? Ended;
@@ -76,18 +77,22 @@ internal sealed class LongReadLimiter(Func<StoreStateView> beginRead)
 
     public void Add(LongReadHold hold)
     {
+        bool wasChecking, isLate;
         lock (_gate)
         {
             _holds.Add(hold);
-            if (_isChecking)
-            {
-                return;
-            }
-
-            _isChecking = true;
+            (wasChecking, _isChecking, isLate) = (_isChecking, true, _endsReadsOfIndex);
         }
 
-        ScheduleCheck();
+        if (!wasChecking)
+        {
+            ScheduleCheck();
+        }
+
+        if (isLate)
+        {
+            EndReadOfIndex(hold);
+        }
     }
 
     public void Remove(LongReadHold hold)
@@ -106,16 +111,35 @@ internal sealed class LongReadLimiter(Func<StoreStateView> beginRead)
         : (double)IndexGarbageTotals.KeptBy(holds.Select(hold => hold.Memory?.Index).OfType<KeyIndexView>(),
             newest) / MemoryLimit();
 
-    /// <summary>Ends all holds of the key index, because the index of a snapshot needs its memory.</summary>
+    /// <summary>
+    /// Ends all holds of the key index, because the index of a snapshot needs its memory. Until <see cref="AllowReadsOfIndex"/>,
+    /// that includes each one that is added, since a read takes its view of the index some time before it registers.
+    /// </summary>
     public void EndReadsOfIndex()
     {
-        const string Reason = "a received snapshot needs the memory of the old keys";
-        foreach (LongReadHold hold in Holds())
+        lock (_gate)
         {
-            if (hold.Memory?.Index is not null && hold.Fail(ErrorOf(hold, $"etcdserver: {Reason}")))
-            {
-                Ended?.Invoke(hold, Reason);
-            }
+            _endsReadsOfIndex = true;
+        }
+
+        Array.ForEach(Holds(), EndReadOfIndex);
+    }
+
+    /// <summary>Must be called before the first reader can see the new index.</summary>
+    public void AllowReadsOfIndex()
+    {
+        lock (_gate)
+        {
+            _endsReadsOfIndex = false;
+        }
+    }
+
+    private void EndReadOfIndex(LongReadHold hold)
+    {
+        const string Reason = "a received snapshot needs the memory of the old keys";
+        if (hold.Memory?.Index is not null && hold.Fail(ErrorOf(hold, $"etcdserver: {Reason}")))
+        {
+            Ended?.Invoke(hold, Reason);
         }
     }
 

@@ -71,6 +71,12 @@ internal sealed class MovableReadHold(LongReadLimiter states, StoreStateView rea
     /// </summary>
     public bool IsScanning { get; set; }
 
+    /// <summary>
+    /// A walk over <see cref="Index"/> that is suspended between two steps. It refers to the whole index, so it is kept here,
+    /// where the end of the read drops it, however long its reader waits. Use it only inside <see cref="LongReadHold.Enter"/>.
+    /// </summary>
+    public IEnumerator<int>? Steps { get; set; }
+
     /// <exception cref="EtcdException">
     /// The read was ended to free memory or disk space, or because the store has failed.
     /// </exception>
@@ -102,8 +108,8 @@ internal sealed class MovableReadHold(LongReadLimiter states, StoreStateView rea
         if (_memory is null)
         {
             _memory = account.Reserve(() => Fail(Shortage()));
-            Register(states);
             Charge(_uncounted);
+            Register(states);
         }
     }
 
@@ -210,7 +216,7 @@ internal sealed class MovableReadHold(LongReadLimiter states, StoreStateView rea
     {
         DropRows();
         _view!.Release();
-        (_view, _index) = (null, null);
+        (_view, _index, Steps) = (null, null, null);
         _memory?.Dispose();
     }
 

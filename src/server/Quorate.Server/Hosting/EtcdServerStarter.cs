@@ -106,6 +106,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     private async Task AttemptAsync(CancellationToken cancellation)
     {
         FairScheduler.Shared.Prepare();
+        FairScheduler.Disk.Prepare();
         PasswordWork.Prepare();
         ProcessWatchdog.Current?.Resume();
         using var sockets = new BoundSockets(flags.Member.SocketReusePort.Value);

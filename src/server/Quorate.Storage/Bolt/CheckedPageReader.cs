@@ -27,39 +27,65 @@ internal sealed class CheckedPageReader(IFile file, int pageSize, PageChecksums 
     /// <param name="copy">Receives the bytes. It must be discarded after an exception.</param>
     /// <returns>The length in bytes.</returns>
     /// <exception cref="BoltException">The page is unreadable, missing or damaged.</exception>
+    /// <exception cref="PageNotCachedException">See <see cref="CachedReads"/>.</exception>
     public int CheckPage(ulong id, ulong highWater, Stream? copy = null)
     {
+        bool isHinted = false;
         byte[] buffer = ArrayPool<byte>.Shared.Rent(pageSize);
-        ReadPages(id, buffer.AsSpan(0, pageSize));
-        ulong pages = 1UL + BinaryPrimitives.ReadUInt32LittleEndian(buffer.AsSpan(12));
-        if (BinaryPrimitives.ReadUInt64LittleEndian(buffer) is var found && found != id)
+        try
         {
-            throw Damaged(id, $"page {id} says that it is page {found}");
-        }
+            Read(id, buffer.AsSpan(0, pageSize));
+            ulong pages = 1UL + BinaryPrimitives.ReadUInt32LittleEndian(buffer.AsSpan(12));
+            if (BinaryPrimitives.ReadUInt64LittleEndian(buffer) is var found && found != id)
+            {
+                throw Fault($"page {id} says that it is page {found}");
+            }
 
-        if (pages > highWater - id || pages > (ulong)(Array.MaxLength / pageSize))
-        {
-            throw Damaged(id, $"page {id} with {pages - 1} more is out of bounds, the high-water mark is {highWater}");
-        }
+            if (pages > highWater - id || pages > (ulong)(Array.MaxLength / pageSize))
+            {
+                throw Fault($"page {id} with {pages - 1} more is out of bounds, the high-water mark is {highWater}");
+            }
 
-        int length = (int)pages * pageSize;
-        Span<byte> piece = buffer.AsSpan(0, pageSize);
-        Crc32C.Interleaved earlier = Crc32C.Interleaved.Empty;
-        for (int done = pageSize; done < length; done += piece.Length)
-        {
+            int length = (int)pages * pageSize;
+            Span<byte> piece = buffer.AsSpan(0, pageSize);
+            Crc32C.Interleaved earlier = Crc32C.Interleaved.Empty;
+            for (int done = pageSize; done < length; done += piece.Length)
+            {
+                copy?.Write(piece);
+                earlier = earlier.Add(piece);
+                int next = Math.Min(length - done, Math.Max(BytesPerRead, pageSize));
+                if (next > buffer.Length)
+                {
+                    (byte[] smaller, buffer) = (buffer, ArrayPool<byte>.Shared.Rent(next));
+                    ArrayPool<byte>.Shared.Return(smaller);
+                }
+
+                piece = buffer.AsSpan(0, next);
+                Read(id + (ulong)(done / pageSize), piece);
+            }
+
             copy?.Write(piece);
-            earlier = earlier.Add(piece);
-            int next = Math.Min(length - done, Math.Max(BytesPerRead, pageSize));
+            return checksums.Check(piece, id, earlier) is { } fault ? throw Fault(fault) : length;
+        }
+        finally
+        {
             ArrayPool<byte>.Shared.Return(buffer);
-            buffer = ArrayPool<byte>.Shared.Rent(next);
-            piece = buffer.AsSpan(0, next);
-            ReadPages(id + (ulong)(done / pageSize), piece);
         }
 
-        copy?.Write(piece);
-        string? fault = checksums.Check(piece, id, earlier);
-        ArrayPool<byte>.Shared.Return(buffer);
-        return fault is null ? length : throw Damaged(id, fault);
+        // A read from the cache alone takes the place of the ordinary one, so that it costs no further system call. It is only a
+        // hint all the same: its bytes are never served, and unless they are complete and pass the check, an ordinary read decides.
+        void Read(ulong first, Span<byte> target)
+        {
+            if (copy is not null || !CachedReads.AreRequired || file.ReadCached((long)first * pageSize, target) is not { } count)
+            {
+                ReadPages(first, target);
+                return;
+            }
+
+            isHinted = count == target.Length ? true : throw new PageNotCachedException();
+        }
+
+        Exception Fault(string what) => isHinted ? new PageNotCachedException() : Damaged(id, what);
     }
 
     /// <summary>

@@ -85,6 +85,8 @@ internal sealed class DiskFullRetryFileSystem(IFileSystem files, DiskSpaceReserv
 
         public int Read(long offset, Span<byte> buffer) => file.Read(offset, buffer);
 
+        public int? ReadCached(long offset, Span<byte> buffer) => file.ReadCached(offset, buffer);
+
         public void Write(long offset, ReadOnlySpan<byte> data)
         {
             try

@@ -32,6 +32,8 @@ internal abstract class LocalFile(string path, SafeFileHandle handle) : IFile
         }
     }
 
+    public virtual int? ReadCached(long offset, Span<byte> buffer) => null;
+
     public void Write(long offset, ReadOnlySpan<byte> data)
     {
         try

@@ -75,6 +75,32 @@ internal static unsafe partial class Posix
         return new SafeFileHandle(descriptor, ownsHandle: true);
     }
 
+    /// <summary>
+    /// Reads as much as is in the page cache (RWF_NOWAIT). Returns null after an error, usually because the C library, the kernel,
+    /// the file system or a sandbox lacks the call. An ordinary read then reports any error of the disk.
+    /// </summary>
+    public static int? ReadCached(SafeFileHandle handle, long offset, Span<byte> buffer)
+    {
+        const int NoWait = 8;
+        try
+        {
+            fixed (byte* start = buffer)
+            {
+                nint* vector = stackalloc nint[] { (nint)start, buffer.Length };
+                if (preadv2(handle, vector, 1, offset, NoWait) is >= 0 and var count)
+                {
+                    return (int)count;
+                }
+            }
+
+            return Marshal.GetLastPInvokeError() is var error && (error == Again || error == Interrupted) ? 0 : null;
+        }
+        catch (EntryPointNotFoundException)
+        {
+            return null;
+        }
+    }
+
     public static void SyncData(SafeFileHandle handle, string path)
     {
         while (fdatasync(handle) != 0)
@@ -249,6 +275,9 @@ internal static unsafe partial class Posix
 
     [LibraryImport("libc", SetLastError = true)]
     private static partial int fcntl(SafeFileHandle handle, int command, nint argument);
+
+    [LibraryImport("libc", SetLastError = true)]
+    private static partial nint preadv2(SafeFileHandle handle, nint* vectors, int count, long offset, int flags);
 
     [LibraryImport("libc", SetLastError = true)]
     private static partial int fdatasync(SafeFileHandle handle);

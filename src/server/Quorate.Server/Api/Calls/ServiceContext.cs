@@ -251,8 +251,8 @@ internal sealed class ServiceContext(Member member, ApiOptions options)
 
     /// <summary>
     /// Plans a response, that is, determines which rows it contains and how large it is, without copying them. If that takes more
-    /// than a little work, this waits until the memory budget admits the call, and continues in turns of the fair scheduler. If
-    /// planning fails, the response is disposed.
+    /// than a little work, this waits until the memory budget admits the call, and continues in turns of the fair scheduler. It
+    /// also leaves this thread if a row must come from the disk. If planning fails, the response is disposed.
     /// </summary>
     internal async ValueTask<LazyResponse> PlanAsync(LazyResponse response, ServerCallContext call)
     {
@@ -260,7 +260,9 @@ internal sealed class ServiceContext(Member member, ApiOptions options)
         {
             response.Account = AccountOf(call);
             FillHeader(response.Message);
-            if (!response.TryPlanAtOnce())
+            bool isPlanned = response.TryPlanFromCache()
+                ?? await response.TryPlanFromDiskAsync(call.CancellationToken).ConfigureAwait(false);
+            if (!isPlanned)
             {
                 response.Prolong();
                 await ((call as ClientCall)?.AdmitAsync(ListSize) ?? Task.CompletedTask).ConfigureAwait(false);

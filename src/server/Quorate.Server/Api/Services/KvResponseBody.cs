@@ -3,6 +3,7 @@ using Quorate.Http.Rpc;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol.Wire;
+using Quorate.Storage.Bolt;
 
 namespace Quorate.Server.Api.Services;
 
@@ -45,6 +46,22 @@ internal sealed class KvResponseBody(LazyResponse response) : IOutgoingBody
         while (!span.IsEmpty)
         {
             span = span[(_cursor.HasRow ? CopyPairs(span) : CopyOutline(span))..];
+        }
+    }
+
+    public bool TryFill(Span<byte> span)
+    {
+        (int, int, KvResponseTemplate.Gap, RowCursor, int) before = (_outlineSent, _nextGap, _gap, _cursor, _pairSent);
+        try
+        {
+            using var scope = CachedReads.Require();
+            Fill(span);
+            return true;
+        }
+        catch (PageNotCachedException)
+        {
+            (_outlineSent, _nextGap, _gap, _cursor, _pairSent) = before;
+            return false;
         }
     }
 

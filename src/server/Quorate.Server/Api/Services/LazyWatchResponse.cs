@@ -5,6 +5,7 @@ using Quorate.Http.Rpc;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.Wire;
+using Quorate.Storage.Bolt;
 using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Api.Services;
@@ -119,6 +120,22 @@ internal sealed class LazyWatchResponse(Member member, WatchOutput output, Previ
     }
 
     /// <summary>
+    /// Like <see cref="AddEvents"/>, but stops and returns null at an event whose previous value must come from the disk.
+    /// </summary>
+    public bool? AddEventsFromCache(int limit)
+    {
+        try
+        {
+            using var scope = CachedReads.Require();
+            return AddEvents(limit);
+        }
+        catch (PageNotCachedException)
+        {
+            return null;
+        }
+    }
+
+    /// <summary>
     /// Returns the response for the remaining events of the <c>WatchOutput</c>, to be filled by <c>AddEvents</c>; null if none
     /// remain.
     /// </summary>
@@ -169,6 +186,22 @@ internal sealed class LazyWatchResponse(Member member, WatchOutput output, Previ
             }
 
             (_copiedEvents, _copiedBytes) = isComplete ? (_copiedEvents + 1, 0) : (_copiedEvents, _copiedBytes + room);
+        }
+    }
+
+    public bool TryFill(Span<byte> span)
+    {
+        (int, int) before = (_copiedEvents, _copiedBytes);
+        try
+        {
+            using var scope = CachedReads.Require();
+            Fill(span);
+            return true;
+        }
+        catch (PageNotCachedException)
+        {
+            (_copiedEvents, _copiedBytes) = before;
+            return false;
         }
     }
 

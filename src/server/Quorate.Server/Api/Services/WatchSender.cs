@@ -67,6 +67,8 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
             return false;
         }
 
+        // While a snapshot is loaded, the reader of previous values would block this thread.
+        await (output.WithPrevious ? services.Member.Keyspace.Loaded : Task.CompletedTask).ConfigureAwait(false);
         long start = Stopwatch.GetTimestamp();
         services.Member.Options.Metrics.WatchEvents.Add(output.Events.Count);
         using PreviousValueReader? previous = output is { WithPrevious: true, Events: [var first, ..] }
@@ -75,7 +77,7 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
         int eventCost = previous is null ? 1 : 4;
         for (LazyWatchResponse? frame = new(services.Member, output, previous); frame is not null; frame = frame.Next())
         {
-            while (frame.AddEvents(services.MaxReceiveBytes))
+            while (frame.AddEventsFromCache(services.MaxReceiveBytes) ?? await AddFromDiskAsync(frame).ConfigureAwait(false))
             {
                 await _pace.StepAsync(LazyWatchResponse.EventsPerStep * eventCost);
             }
@@ -92,6 +94,12 @@ internal sealed class WatchSender(ServiceContext services, WatchStream stream, o
 
         Count(output, Stopwatch.GetElapsedTime(start));
         return true;
+    }
+
+    private async Task<bool> AddFromDiskAsync(LazyWatchResponse frame)
+    {
+        await stream.Account.DiskTurnAsync();
+        return frame.AddEvents(services.MaxReceiveBytes);
     }
 
     private Task WriteAsync(LazyWatchResponse frame, bool isLast, CancellationToken cancellation)
