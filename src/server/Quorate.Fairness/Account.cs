@@ -32,7 +32,7 @@ internal sealed class Account(FairScheduler scheduler, MemoryBudget budget)
     /// <summary>Creates a job for work that may take long. The job runs in this account's turns of the scheduler.</summary>
     public Job StartJob() => new(scheduler, Jobs);
 
-    /// <summary>The code after an await of the result runs on a thread that may wait for the disk, in this account's turn.</summary>
+    /// <summary>The code after an await of the result runs in this account's turn, and may wait for the disk.</summary>
     public Job DiskTurnAsync() => new(FairScheduler.Disk, LazyInitializer.EnsureInitialized(ref _diskJobs, static () => new()));
 
     /// <summary>Begins to count the memory of this caller's calls on one connection.</summary>

@@ -158,7 +158,7 @@ public sealed class DroppedIndexTests : IDisposable
                 return Keyspace.OldStates.BeforeCompaction!;
             default:
                 WatchStream stream = _store.Watches.Open();
-                stream.Create(new WatchCreateRequest { Key = Bytes("k"), RangeEnd = Bytes("l"), StartRevision = 1, PrevKv = true });
+                stream.Create(new() { Key = Bytes("k"), RangeEnd = Bytes("l"), StartRevision = 1, PrevKv = true });
                 Assert.True(stream.TryRead()!.Created);
                 Assert.NotEmpty(stream.TryRead()!.Events);
                 return stream;

@@ -86,8 +86,8 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
     public long Room { get; set; }
 
     /// <summary>
-    /// The <c>MemberState.BrakeAllowance</c> and <c>BrakeGrants</c>. The brake also holds back writes that would bypass the window,
-    /// because a single caller with one write in flight can fill a database.
+    /// The <c>MemberState.BrakeAllowance</c> and <c>BrakeGrants</c>. The brake also holds back writes that would bypass the
+    /// window, because a single caller with one write in flight can fill a database.
     /// </summary>
     public (long Allowance, long Grants) Brake { get; set; } = (long.MaxValue, 0);
 

@@ -73,7 +73,7 @@ internal sealed class CheckedPageReader(IFile file, int pageSize, PageChecksums 
         }
 
         // A read from the cache alone takes the place of the ordinary one, so that it costs no further system call. It is only a
-        // hint all the same: its bytes are never served, and unless they are complete and pass the check, an ordinary read decides.
+        // hint: its bytes are never served, and unless they are complete and pass the check, an ordinary read decides.
         void Read(ulong first, Span<byte> target)
         {
             if (copy is not null || !CachedReads.AreRequired || file.ReadCached((long)first * pageSize, target) is not { } count)

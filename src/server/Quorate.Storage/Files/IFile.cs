@@ -17,8 +17,8 @@ internal interface IFile : IDisposable
     int Read(long offset, Span<byte> buffer);
 
     /// <summary>
-    /// Like <see cref="Read"/>, but reads only what is in the page cache. Returns null if the system cannot do that. The result is
-    /// a hint: a short read says nothing about the file, and on Linux 5.9 and 5.10 not even about the cache.
+    /// Like <see cref="Read"/>, but reads only what is in the page cache. Returns null if the system cannot do that. The result
+    /// is a hint: a short read says nothing about the file, and on Linux 5.9 and 5.10 not even about the cache.
     /// </summary>
     int? ReadCached(long offset, Span<byte> buffer) => null;
 

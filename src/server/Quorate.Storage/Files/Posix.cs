@@ -76,8 +76,8 @@ internal static unsafe partial class Posix
     }
 
     /// <summary>
-    /// Reads as much as is in the page cache (RWF_NOWAIT). Returns null after an error, usually because the C library, the kernel,
-    /// the file system or a sandbox lacks the call. An ordinary read then reports any error of the disk.
+    /// Reads as much as is in the page cache (RWF_NOWAIT). Returns null after an error, usually because the C library, the
+    /// kernel, the file system or a sandbox lacks the call. An ordinary read then reports any error of the disk.
     /// </summary>
     public static int? ReadCached(SafeFileHandle handle, long offset, Span<byte> buffer)
     {

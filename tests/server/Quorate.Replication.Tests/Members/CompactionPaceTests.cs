@@ -78,8 +78,8 @@ public sealed class CompactionPaceTests
     }
 
     /// <summary>
-    /// The database has 24 MB, a commit adds 4 MB, and each step of the scan reads about 1 MB in 100 ms. With ample room, the scan
-    /// yields. With less, it stops pausing, and then it also delays the next commit.
+    /// The database has 24 MB, a commit adds 4 MB, and each step of the scan reads about 1 MB in 100 ms. With ample room, the
+    /// scan yields. With less, it stops pausing, and then it also delays the next commit.
     /// </summary>
     [Theory]
     [InlineData(2_000_000_000, 1, false)]
