@@ -146,7 +146,7 @@ public sealed class LazyResponseTests : IDisposable
         _scheduler.RunTurn();
 
         await Assert.ThrowsAsync<OperationCanceledException>(() => planned);
-        Assert.Equal(0, response.RowsOf(response.Message)!.Count);
+        Assert.Null(response.RowsOf(response.Message));
     }
 
     private void Overwrite()
