@@ -79,10 +79,15 @@ internal sealed class CheckedPageReader(IFile file, int pageSize, PageChecksums 
             if (copy is not null || !CachedReads.AreRequired || file.ReadCached((long)first * pageSize, target) is not { } count)
             {
                 ReadPages(first, target);
-                return;
             }
-
-            isHinted = count == target.Length ? true : throw new PageNotCachedException();
+            else if (count == target.Length)
+            {
+                isHinted = true;
+            }
+            else
+            {
+                throw new PageNotCachedException();
+            }
         }
 
         Exception Fault(string what) => isHinted ? new PageNotCachedException() : Damaged(id, what);

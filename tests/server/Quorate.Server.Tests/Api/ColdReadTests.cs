@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Grpc.Core;
 using Quorate.Http.Http2;
 using Quorate.Protocol;
 using Quorate.Server.Tests.Api.Http2;
