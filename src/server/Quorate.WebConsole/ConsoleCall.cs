@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.Json.Nodes;
+using Quorate.Admin.Undo;
 using Quorate.Client;
 
 namespace Quorate.WebConsole;
@@ -23,6 +24,13 @@ internal sealed record ConsoleCall(ConsoleCaller Caller, JsonElement Body, Actio
 
     public long Revision() =>
         long.TryParse(Text("revision"), out long number) ? number : throw new ArgumentException("the request has no revision");
+
+    public PlanDigest Digest() =>
+        PlanDigest.Parse(Text("digest")) ?? throw new ArgumentException("the request has no digest of a plan");
+
+    /// <summary>The field "leasedKeys", which has a value of the flag --leased-keys. Without it, they are skipped.</summary>
+    public LeasePolicy Leases() => Text("leasedKeys") is { Length: > 0 } text
+        ? LeasePolicy.Parse(text) ?? throw new ArgumentException("Choose a time to live from 1 second to 290 years.") : default;
 
     /// <summary>The field "member", which is a decimal id.</summary>
     public ulong MemberId() =>

@@ -26,7 +26,7 @@ internal static class ConsoleErrors
         EtcdException known = error switch
         {
             EtcdException etcd => etcd,
-            RpcException rpc => CallFailure.Translate(rpc),
+            RpcException rpc => CallFailure.Explain(rpc, isRead: true),
             _ => new EtcdException(StatusCode.InvalidArgument, error.Message),
         };
         string message = known.Advice is null ? known.Message : $"{known.Message} ({known.Advice})";

@@ -32,7 +32,7 @@ internal static class ConsoleRoutes
     {
         ["session"] = new(SessionRoute.DescribeAsync),
         ["sizes"] = new(PrefixSizeRoute.MeasureAsync, new LargeRequestLimiter(MaxReports)),
-        ["relay"] = new(MemberRelayRoute.CallAsync),
+        ["relay"] = new(MemberRelayRoute.CallAsync) { IsRepeatable = false },
         ["members"] = new(MemberRoutes.ListAsync),
         ["members/join"] = new(MemberRoutes.PlanJoinAsync),
         ["members/add"] = new(MemberRoutes.AddAsync, Writes: true),
@@ -106,7 +106,7 @@ internal static class ConsoleRoutes
         int limit = int.CreateSaturating(MaxRequestBytes + base64Bytes);
         using JsonDocument body = RequestJson.Parse(await ReadAsync(input, limit, cancellation));
         JsonObject result = await RunAsync(route, caller, body.RootElement, output, cancellation);
-        if (!route.Writes && (caller.Client.Connection.HasRefusedToken
+        if (route.IsRepeatable && (caller.Client.Connection.HasRefusedToken
             || caller is { Group: CallerPrivilegeLevel.Strangers, Client.Options.Token: not null }))
         {
             // Some member has not accepted the page's token, so the result lacks its part. The page logs in, and asks again.
@@ -168,7 +168,14 @@ internal static class ConsoleRoutes
     /// <param name="Queue">Limits how many requests run at once, for a route that needs much memory; otherwise null.</param>
     /// <param name="MaxDataBytes">How many bytes a request may carry in base64, beyond the usual limit; null for none.</param>
     private sealed record Route(Func<ConsoleCall, Task<JsonObject>> RunAsync, LargeRequestLimiter? Queue = null,
-        bool Writes = false, Func<ConsoleCaller, int>? MaxDataBytes = null);
+        bool Writes = false, Func<ConsoleCaller, int>? MaxDataBytes = null)
+    {
+        /// <summary>
+        /// Whether the page may be told to repeat a request that has run. The relay is open to a read-only console, but some of
+        /// the calls that it passes on change a member.
+        /// </summary>
+        public bool IsRepeatable { get; init; } = !Writes;
+    }
 
     private readonly record struct Line(ReadOnlyMemory<byte> Bytes, TaskCompletionSource? Sent = null);
 }

@@ -29,32 +29,22 @@ internal static class ImportRoute
         ImportPlanner planner = CreatePlanner(file, call);
         var live = new LivePrefixClient(call.Client, planner.Scope);
         long head = (await live.ReadHeadAsync(call.Cancellation)).Revision;
-        SentPlan plan = await SentPlan.SendAsync(call, planner.PlanAsync(live, head, earlier: null, call.Cancellation));
-        List<string> obstacles = [.. await plan.FindObstaclesAsync(ImportPlanner.SpaceAdvice)];
-        var writer = new UndoWriter(live, newLeaseTtl: null, _ => { });
-        if (obstacles.Count == 0 && plan.Largest is { } largest
-            && await writer.FindTooLargeAsync([largest], isPreview: true, call.Cancellation) is not null)
-        {
-            obstacles.Add($"The key {GoText.Quote(largest.Key.Span)}, {ImportPlanner.DescribeTooLarge(largest)}.");
-        }
-
-        return new JsonObject
-        {
-            ["prefix"] = planner.Scope.ToBase64(),
-            ["revision"] = head,
-            ["missing"] = planner.DigestOfMissing,
-            ["count"] = planner.Count,
-            ["notes"] = HealthVerdictJson.Texts(file.Notes(showsValues: true)),
-            ["obstacles"] = HealthVerdictJson.Texts(obstacles),
-        };
+        PlanReview review = await PlanReview.BeginAsync(live, PlanKind.Import, call.Leases().NewTtl, call.Cancellation);
+        IAsyncEnumerable<PlanStep> steps = planner.PlanAsync(live, head, earlier: null, call.Cancellation);
+        JsonObject result = await SentPlan.SendAsync(call, review, steps, file.Notes(showsValues: true));
+        result["prefix"] = planner.Scope.ToBase64();
+        result["revision"] = head;
+        result["digest"] = $"{planner.Digest}";
+        result["count"] = planner.Count;
+        return result;
     }
 
-    /// <summary>Fails if the plan with the request's fields "revision" and "missing" no longer holds.</summary>
+    /// <summary>Fails if the plan with the request's fields "revision" and "digest" no longer holds.</summary>
     public static async Task<JsonObject> CheckAsync(ConsoleCall call)
     {
         using ImportFile file = ReadFile(call);
         ImportPlanner planner = CreatePlanner(file, call);
-        await planner.CheckAsync(new LivePrefixClient(call.Client, planner.Scope), call.Revision(), call.Text("missing"),
+        await planner.CheckAsync(new LivePrefixClient(call.Client, planner.Scope), call.Revision(), call.Digest(),
             call.Cancellation);
         return [];
     }
@@ -83,7 +73,7 @@ internal static class ImportRoute
         try
         {
             return new ImportPlanner(file, new ImportOptions(PrefixOf("prefix"), PrefixOf("destination"), call.Flag("deletes"),
-                MayDeleteAll: false, call.Flag("writesLeasedKeys")));
+                MayDeleteAll: false, call.Leases()));
         }
         catch (CommandException error)
         {

@@ -140,13 +140,44 @@ internal sealed class MemberRelayRoute(ConsoleCall call, JsonTranscodedGrpcMetho
 
     private async Task<JsonObject> SendAsync(Line line)
     {
-        byte[] bytes = await line.Calls.AsyncUnaryCall(method.Grpc, null, line.Options, request);
-        JsonObject response = JsonNode.Parse(method.ToJson(bytes).Span)!.AsObject();
+        byte[] bytes;
+        try
+        {
+            bytes = await line.Calls.AsyncUnaryCall(method.Grpc, null, line.Options, request);
+        }
+        catch (RpcException error) when (!ClusterConnection.IsStale(error.Status.Detail))
+        {
+            throw CallFailure.Explain(error, method.IsRead);
+        }
 
-        // Some responses have no header, such as that of a defragmentation. Then ask again who answers on this connection.
-        string responder = (string?)response["header"]?["member_id"] ?? $"{await IdentifyAsync(line)}";
-        return responder == $"{target.ID}" ? response : throw new EtcdException(StatusCode.FailedPrecondition,
-            $"a proxy may have passed the call for {target.Name} to another member");
+        JsonObject response = JsonNode.Parse(method.ToJson(bytes).Span)!.AsObject();
+        if (!await IsFromTargetAsync(response, line))
+        {
+            throw new EtcdException(StatusCode.FailedPrecondition,
+                $"a proxy may have passed the call for {target.Name} to another member");
+        }
+
+        return response;
+    }
+
+    /// <summary>Some responses have no header, such as that of a defragmentation. Then it asks again who answers here.</summary>
+    private async Task<bool> IsFromTargetAsync(JsonObject response, Line line)
+    {
+        if ((string?)response["header"]?["member_id"] is { } responder)
+        {
+            return responder == $"{target.ID}";
+        }
+
+        try
+        {
+            return await IdentifyAsync(line) == target.ID;
+        }
+        catch (RpcException)
+        {
+            // The call has succeeded, so it must not seem to have failed: for a token that has expired meanwhile, it would be
+            // sent again. The earlier responses on this connection have to suffice.
+            return true;
+        }
     }
 
     private async Task<bool> StaysAsync(Line line)

@@ -29,6 +29,7 @@ internal static class MemberRoutes
             ["isUp"] = member.IsUp,
             ["condition"] = member.Condition.ToString().ToLowerInvariant(),
             ["quorateVersion"] = member.QuorateVersion,
+            ["quotaUsed"] = member.Report.DatabaseBytes,
             ["lag"] = member.Lag ?? 0,
             ["obstacle"] = FindRemovalObstacle(look.Verdict, member),
             ["status"] = look.Statuses.TryGetValue(member.Id, out StatusResponse? status)

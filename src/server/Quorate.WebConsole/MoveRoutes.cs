@@ -11,37 +11,49 @@ namespace Quorate.WebConsole;
 /// </summary>
 internal static class MoveRoutes
 {
-    /// <summary>The keys that the page gets of each kind: those that are overwritten, created and kept.</summary>
+    /// <summary>The most keys and bytes that the page gets of each kind: overwritten, created, skipped and kept.</summary>
     private const int ShownKeys = 200;
+    private const int ShownBytes = 16 << 20;
 
-    /// <summary>Sends the first keys as progress, with the value that each overwrites.</summary>
+    /// <summary>Sends the steps for the first keys as progress, each with the name of its source.</summary>
     public static async Task<JsonObject> PlanAsync(ConsoleCall call)
     {
-        Dictionary<string, int> sent = [];
-        KeyMove move = Read(call);
-        MovePlan plan = await new KeyMover(call.Client, move).PlanAsync(earlier: null, key =>
+        Dictionary<string, (int Keys, long Bytes)> sent = [];
+
+        // The page shows what a rename would overwrite, and asks for that consent before it writes.
+        KeyMove move = Read(call) with { Overwrites = true };
+        (MovePlan plan, PlanReview review) = await new KeyMover(call.Client, move).PlanAsync(null, ShowAsync, call.Cancellation);
+        JsonObject result = await PlanJson.OfReviewAsync(review, plan.Notes(), plan.Obstacles(), call.Cancellation);
+        result["revision"] = plan.Revision;
+        result["digest"] = $"{plan.Digest}";
+        result["count"] = plan.Count;
+        result["skipped"] = plan.Skipped;
+        result["overwritten"] = plan.Overwritten;
+        result["isAtOnce"] = plan.FitsTransaction;
+        result["transactions"] = move.DescribeTransactions(plan.FitsTransaction);
+        return result;
+
+        async Task ShowAsync(MovedKey key)
         {
-            string action = key switch { { IsCopied: true } => "keep", { Now: null } => "create", _ => "overwrite" };
-            return (sent[action] = sent.GetValueOrDefault(action) + 1) > ShownKeys ? Task.CompletedTask
-                : call.SendAsync(new JsonObject
-                {
-                    ["action"] = action,
-                    ["source"] = key.Source.Key.ToBase64(),
-                    ["key"] = key.Then.Key.ToBase64(),
-                    ["now"] = UndoJson.Of(key.IsCopied ? null : key.Now),
-                });
-        }, call.Cancellation);
-        return new JsonObject
-        {
-            ["revision"] = plan.Revision,
-            ["digest"] = plan.Digest,
-            ["count"] = plan.Count,
-            ["overwritten"] = plan.Overwritten,
-            ["isAtOnce"] = plan.FitsTransaction,
-            ["notes"] = HealthVerdictJson.Texts(plan.Notes()),
-            ["transactions"] = move.DescribeTransactions(plan.FitsTransaction),
-            ["obstacles"] = HealthVerdictJson.Texts(plan.Obstacles),
-        };
+            bool isKept = key is { IsCopied: true, IsSkipped: false };
+            PlanStep step = key.Copy;
+            string kind = isKept ? "keep" : $"{step.Action}";
+            (int keys, long bytes) = sent.GetValueOrDefault(kind);
+            if (keys == ShownKeys || bytes > ShownBytes)
+            {
+                return;
+            }
+
+            sent[kind] = (keys + 1, bytes + key.Then.CalculateSize() + (key.Now?.CalculateSize() ?? 0));
+            JsonObject json = PlanJson.Of(isKept ? step with { Now = null } : step);
+            json["source"] = key.Source.Key.ToBase64();
+            if (isKept)
+            {
+                json["action"] = kind;
+            }
+
+            await call.SendAsync(json);
+        }
     }
 
     /// <summary>
@@ -52,24 +64,38 @@ internal static class MoveRoutes
     {
         KeyMove move = Read(call);
         long revision = call.Revision();
-        var mover = new KeyMover(call.Client, move);
+        PlanDigest digest = call.Digest();
+        var mover = new KeyMover(call.Client, move) { MayBeRepeated = true };
         long copied = 0, deleted = 0;
         bool isWritten;
         try
         {
-            isWritten = await mover.WriteAsync(revision, call.Text("digest"), call.Flag("isAtOnce"), Count, call.Cancellation);
+            isWritten = await mover.WriteAsync(revision, digest, call.Flag("isAtOnce"), mover.CreateWriter(Count),
+                call.Cancellation);
         }
         finally
         {
             await call.SendAsync(Progress());
         }
 
-        return isWritten ? new JsonObject { ["warning"] = await mover.FindLeftoversAsync(call.Cancellation) }
-            : new JsonObject { ["transactions"] = move.DescribeTransactions(isAtOnce: false) };
-
-        void Count(UndoStep step)
+        if (!isWritten)
         {
-            (step.Then is null ? ref deleted : ref copied)++;
+            return new JsonObject { ["transactions"] = move.DescribeTransactions(isAtOnce: false) };
+        }
+
+        return new JsonObject { ["warning"] = await mover.FindLeftoversAsync(call.Cancellation) };
+
+        void Count(PlanStep step)
+        {
+            if (step.Then is null)
+            {
+                deleted++;
+            }
+            else
+            {
+                copied++;
+            }
+
             if ((copied + deleted) % 64 == 1)
             {
                 call.Report(Progress());
@@ -82,8 +108,17 @@ internal static class MoveRoutes
     private static KeyMove Read(ConsoleCall call)
     {
         var move = new KeyMove(ByteString.FromBase64(call.Text("from")), ByteString.FromBase64(call.Text("to")),
-            call.Flag("isFolder"), call.Flag("isRename"));
-        return move.FindMistake(ByteString.CopyFromUtf8(call.Text("separator"))) is { } mistake
-            ? throw new ArgumentException(mistake) : move;
+            call.Flag("isFolder"), call.Flag("isRename"))
+        {
+            Separator = ByteString.CopyFromUtf8(call.Text("separator")),
+            Leases = call.Leases(),
+            Overwrites = call.Flag("overwrites"),
+        };
+        if (move.FindMistake() is { } mistake)
+        {
+            throw new ArgumentException(mistake);
+        }
+
+        return move;
     }
 }

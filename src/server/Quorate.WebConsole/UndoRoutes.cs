@@ -29,9 +29,8 @@ internal static class UndoRoutes
         var planner = new UndoPlanner(live, UndoTargetState.InHistory(live, revision, until, call.Cancellation));
         try
         {
-            SentPlan plan = await SentPlan.SendAsync(call, planner.PlanAsync(head, call.Cancellation));
-            IReadOnlyList<string> obstacles = await plan.FindObstaclesAsync(UndoCapacityCheck.CompactionWarning);
-            return new JsonObject { ["obstacles"] = HealthVerdictJson.Texts(obstacles) };
+            PlanReview review = await PlanReview.BeginAsync(live, PlanKind.Undo, newLeaseTtl: null, call.Cancellation);
+            return await SentPlan.SendAsync(call, review, planner.PlanAsync(head, call.Cancellation), notes: []);
         }
         catch (EtcdCompactedException)
         {
@@ -50,13 +49,13 @@ internal static class UndoRoutes
     /// </summary>
     public static async Task<JsonObject> WriteAsync(ConsoleCall call)
     {
-        UndoStep[] steps = UndoJson.ReadSteps(call.Body);
+        PlanStep[] steps = PlanJson.ReadSteps(call.Body);
         var live = new LivePrefixClient(call.Client, ByteString.FromBase64(call.Text("prefix")));
 
         // Only after a first response does the client repeat calls that fail during an election.
         await live.ReadHeadAsync(call.Cancellation);
-        List<UndoStep> done = [];
-        var writer = new UndoWriter(live, newLeaseTtl: null, done.Add) { IsStrict = call.Flag("isStrict") };
+        List<PlanStep> done = [];
+        var writer = new PlanWriter(live, newLeaseTtl: null, done.Add) { IsStrict = call.Flag("isStrict") };
         try
         {
             await writer.WriteAsync(steps.ToAsyncEnumerable(), call.Cancellation);
@@ -64,7 +63,7 @@ internal static class UndoRoutes
         }
         catch (EtcdException error) when (error.Kind is EtcdErrorKind.LimitExceeded or EtcdErrorKind.NoSpace)
         {
-            throw new EtcdException(error.Code, $"{error.Message}. {UndoCapacityCheck.CompactionWarning}.");
+            throw new EtcdException(error.Code, $"{error.Message}. {PlanCapacityCheck.CompactionWarning}.");
         }
         finally
         {
@@ -72,7 +71,7 @@ internal static class UndoRoutes
             {
                 ["after"] = writer.LastRevision,
                 ["written"] = done.Count(step => step.Writes),
-                ["skipped"] = new JsonArray([.. done.Where(step => !step.Writes).Select(UndoJson.OutcomeOf)]),
+                ["skipped"] = new JsonArray([.. done.Where(step => !step.Writes).Select(PlanJson.OutcomeOf)]),
             });
         }
     }

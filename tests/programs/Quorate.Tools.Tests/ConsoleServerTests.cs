@@ -1,4 +1,6 @@
 using System.Net;
+using System.Text;
+using Grpc.Core;
 using Quorate.Client;
 using Quorate.Etcdctl.Browser;
 using Quorate.Protocol;
@@ -58,6 +60,41 @@ public sealed class ConsoleServerTests
     public Task A_request_with_too_many_tokens_is_refused() => ServeAsync(false, async http => Assert.Contains("JSON tokens",
         await PostAsync(http, "../quorate/console/relay", $$"""{"steps":[{{string.Join(',', new int[10_000])}}]}""")));
 
+    [Fact]
+    public async Task A_defragmentation_during_which_the_token_expires_runs_once_and_succeeds()
+    {
+        var maintenance = new ExpiringMaintenance();
+        await ServeAsync(false, async http => Assert.EndsWith("{\"result\":{}}\n", await PostAsync(http,
+            "../quorate/console/relay", """{"path":"/v3/maintenance/defragment","member":"1","request":"{}"}""")),
+            maintenance, new OneMember());
+        Assert.Equal(1, maintenance.Defragmentations);
+    }
+
+    [Fact]
+    public void A_page_gets_the_cause_of_a_failed_connection_without_the_names_of_exceptions()
+    {
+        var cause = new HttpRequestException(HttpRequestError.ConnectionError, "Connection refused (127.0.0.1:1)");
+        var error = new RpcException(new(StatusCode.Unavailable, "Error starting gRPC call. HttpRequestException: …", cause));
+        Assert.Contains("\"no member can be reached: Connection refused (127.0.0.1:1)\"",
+            Encoding.UTF8.GetString(ConsoleErrors.ToLine(error)));
+    }
+
+    [Fact]
+    public async Task A_document_of_a_member_that_is_down_fails_without_the_names_of_exceptions()
+    {
+        FakeServer member = await FakeServer.StartAsync();
+        await using var client = new EtcdClient(new EtcdClientOptions
+        {
+            Endpoints = [member.Endpoint],
+            CallTimeout = TimeSpan.FromSeconds(1),
+            WaitsForMember = true,
+        });
+        await member.DisposeAsync();
+        (HttpStatusCode status, byte[] body) = await new MemberHttpFetcher(client.Connection).GetAsync("/metrics", default);
+        Assert.Equal(HttpStatusCode.BadGateway, status);
+        Assert.DoesNotContain("Exception", Encoding.UTF8.GetString(body));
+    }
+
     private static async Task<string> PostAsync(HttpClient http, string path, string body, params (string, string)[] headers)
     {
         using var request = new HttpRequestMessage(HttpMethod.Post, path) { Content = new StringContent(body) };
@@ -70,9 +107,10 @@ public sealed class ConsoleServerTests
         return await response.Content.ReadAsStringAsync();
     }
 
-    private async Task ServeAsync(bool isReadOnly, Func<HttpClient, Task> use)
+    private async Task ServeAsync(bool isReadOnly, Func<HttpClient, Task> use, params object[] services)
     {
-        await using FakeServer member = await FakeServer.StartAsync(new FakeEtcd.Keys(_etcd), new FakeEtcd.Users(_etcd));
+        await using FakeServer member =
+            await FakeServer.StartAsync([new FakeEtcd.Keys(_etcd), new FakeEtcd.Users(_etcd), .. services]);
         await using var client = new EtcdClient(Patient.Options with
         {
             Endpoints = [member.Endpoint],
@@ -90,5 +128,37 @@ public sealed class ConsoleServerTests
         await use(http);
         await stop.CancelAsync();
         await running;
+    }
+
+    private sealed class OneMember : Cluster.ClusterBase
+    {
+        public override Task<MemberListResponse> MemberList(MemberListRequest request, ServerCallContext context) =>
+            Task.FromResult(new MemberListResponse { Header = new() { MemberId = 1 }, Members = { new Member { ID = 1 } } });
+    }
+
+    /// <summary>Refuses the token of the first call after each defragmentation.</summary>
+    private sealed class ExpiringMaintenance : Maintenance.MaintenanceBase
+    {
+        private bool _isExpired;
+
+        public int Defragmentations { get; private set; }
+
+        public override Task<DefragmentResponse> Defragment(DefragmentRequest request, ServerCallContext context)
+        {
+            Defragmentations++;
+            _isExpired = true;
+            return Task.FromResult(new DefragmentResponse());
+        }
+
+        public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context)
+        {
+            if (_isExpired)
+            {
+                _isExpired = false;
+                throw new RpcException(new(StatusCode.Unauthenticated, "etcdserver: invalid auth token"));
+            }
+
+            return Task.FromResult(new StatusResponse { Header = new() { MemberId = 1 } });
+        }
     }
 }

@@ -67,6 +67,7 @@ public sealed class ImportFileTests
 
     [Theory]
     [InlineData("[{'key':'a','flags':7,'value':'MjA='}]")]
+    [InlineData("[{'key':'a','flags':0,'value':'MjA=','namespace':'team','partition':'default'}]")]
     [InlineData("{'header':{},'count':'1','kvs':[{'key':'YQ==','createRevision':'2','modRevision':'2','value':'MjA='}]}")]
     public void The_dumps_of_Consul_and_of_grpcurl_are_decoded(string text)
     {
@@ -133,7 +134,7 @@ public sealed class ImportFileTests
         using ImportFile file = Parse(Exported, Encoding.UTF8);
         byte[] hash = SHA256.HashData([.. file.Read().SelectMany(pair => pair.ToByteArray())]);
         Assert.Equal(Convert.ToHexString(hash[..8]),
-            $"{new ImportPlanner(file, new(null, null, false, false, false)).Digest:X16}");
+            $"{new ImportPlanner(file, new(null, null, false, false, Leases: default)).RequestIn(clusterId: 0):X16}");
     }
 
     [Fact]
@@ -158,6 +159,9 @@ public sealed class ImportFileTests
     [InlineData("{'keys':[{'key':'a','value':''},\n{'key':'a','value':''}]}", "line 2: the key 'a' is already in line 1")]
     [InlineData("{'prefix':'b','keys':[\n{'key':'a','value':''}]}", "line 2: the key 'a' does not begin with")]
     [InlineData("{'kvs':[{'key':'YQ=='}]}", "line 1: no key has a value")]
+    [InlineData("{'kvs':[{'key':'YQ==','value':'','lease':'0'}],'more':false}", "line 1: no key has a value")]
+    [InlineData("[{'key':'a','flags':0,'value':''},\n{'key':'b','flags':0,'value':'','namespace':'x'}]", "line 2: the keys are")]
+    [InlineData("[{'key':'a','flags':0,'value':'','partition':'x'},\n{'key':'b','flags':0,'value':''}]", "line 2: the keys are")]
     [InlineData(Exported + "\r\nExported 3 keys at revision 5.", "line 1: the line 'Exported 3 keys at revision 5.' does")]
     [InlineData(Exported + "\r\nExported 2 keys at rev", "line 2: invalid JSON")]
     [InlineData(Exported + "\r\nExported 2 keys at revision 5.\r\n" + Exported, "line 3: invalid JSON")]

@@ -129,8 +129,8 @@ public sealed class ListCommandTests : IAsyncLifetime
     }
 
     private Task PutAsync(IEnumerable<string> keys) =>
-        new UndoWriter(new LivePrefixClient(_client, ByteString.Empty), null, _ => { })
-            .WriteAsync(keys.Select(key => new UndoStep(UndoAction.Create, null, new KeyValue { Key = Bytes(key) }))
+        new PlanWriter(new LivePrefixClient(_client, ByteString.Empty), null, _ => { })
+            .WriteAsync(keys.Select(key => new PlanStep(PlanAction.Create, null, new KeyValue { Key = Bytes(key) }))
                 .ToAsyncEnumerable(), default);
 
     private string[] Words(string command) => [$"--endpoints={_client.Options.Endpoints[0]}", .. command.Split(' ')];

@@ -18,8 +18,8 @@ public sealed class LivePrefixClientTests
             .Distinct().Order(StringComparer.Ordinal)];
         await using EtcdTestCluster cluster = await EtcdTestCluster.StartAsync();
         EtcdClient client = cluster.Connect(options => options with { CallTimeout = TimeSpan.FromMinutes(1) });
-        var writer = new UndoWriter(new LivePrefixClient(client, ByteString.Empty), null, _ => { });
-        await writer.WriteAsync(keys.Select(key => new UndoStep(UndoAction.Create, null, new KeyValue { Key = FromHex(key) }))
+        var writer = new PlanWriter(new LivePrefixClient(client, ByteString.Empty), null, _ => { });
+        await writer.WriteAsync(keys.Select(key => new PlanStep(PlanAction.Create, null, new KeyValue { Key = FromHex(key) }))
             .ToAsyncEnumerable(), default);
 
         foreach (string prefix in (string[])["", "61", "61FF", "FF"])

@@ -1,3 +1,5 @@
+using Google.Protobuf;
+using Quorate.Admin.Undo;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Commands;
@@ -120,7 +122,7 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         string file = FileOf("1", new string('x', bytes));
         string output = await RunAsync("import - --dry-run", file, code);
 
-        Assert.Equal(code == 1, output.Contains($"nothing was written: \"/p/b\", with a value of {bytes} bytes"));
+        Assert.Equal(code == 1, output.Contains($"The key \"/p/b\", with a value of {bytes} bytes"));
         Assert.Equal("", await StateAsync());
         await RunAsync("import - --yes", file, code);
     }
@@ -306,13 +308,112 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         Assert.Matches("(?s)This is one transaction.*This takes several transactions.*Wrote 6 of 6 keys", output);
         Assert.Equal(("a=1@ b=2 c=3", ""), (await StateAsync(), await RunAsync("get /s/ --prefix")));
 
-        string plan = await RunAsync("copy /one /p/a --dry-run");
+        Assert.Contains("The key or its destination has a lease.", await RunAsync("copy /one /p/a -y", code: 1));
+        string plan = await RunAsync("copy /one /p/a --dry-run --leased-keys=permanent");
         Assert.Contains($"update  \"/p/a\"  \"1\" -> \"4\"  (lease {lease} -> no lease)", plan);
-        Assert.Contains("Overwritten keys that lose their lease: 1.", plan);
+        Assert.Contains("1 key will be made permanent, as under the old name, in spite of a lease", plan);
         await RunAsync(CommandsIn(plan)[0]);
         Assert.Equal("a=4 b=2 c=3", await StateAsync());
         await RunAsync("put /p/a theirs");
         Assert.Contains("nothing was written: somebody has changed", await RunAsync(CommandsIn(plan)[0], code: 1));
+    }
+
+    [Theory]
+    [InlineData("skip", "b=0@ c=3", "2 keys will be skipped")]
+    [InlineData("permanent", "a=1 b=2 c=3", "1 key will be made permanent, because the lease cannot be copied")]
+    [InlineData("1h", "a=1@ b=2 c=3", "1 key will be written with one new lease of 1h")]
+    public async Task A_copy_treats_leased_keys_as_an_import_does(string policy, string state, string message)
+    {
+        string lease = await GrantAsync(), copy = $"copy /s/ /p/ --prefix -y --leased-keys={policy}";
+        await RunAllAsync($"put /s/a 1 --lease={lease}", "put /s/b 2", "put /s/c 3", $"put /p/b 0 --lease={lease}");
+        Assert.Contains(message, await RunAsync(copy));
+        Assert.Equal(state, await StateAsync());
+        Assert.DoesNotContain("Wrote", await RunAsync(copy));
+        await RunAsync($"lease revoke {lease}");
+        Assert.Equal(state.Replace("b=0@ ", ""), await StateAsync());
+    }
+
+    [Theory]
+    [InlineData("put /s/lock again --lease=7", 0)]
+    [InlineData("put /s/another 1 --lease=7", 0)]
+    [InlineData("lease revoke 7", 0)]
+    [InlineData("put /s/lock permanent", 1)]
+    [InlineData("put /p/a theirs --lease=7", 1)]
+    public async Task A_reviewed_copy_ignores_only_the_keys_that_it_skips_then_and_now(string change, int code)
+    {
+        await _client.GrantLeaseAsync(TimeSpan.FromHours(1), 7);
+        await RunAllAsync("put /s/a 1", "put /s/lock 1 --lease=7");
+        string plan = await RunAsync("copy /s/ /p/ --prefix --dry-run");
+        await RunAsync(change);
+        await RunAsync(CommandsIn(plan)[0], code: code);
+        Assert.Equal(code == 0, await StateAsync() == "a=1");
+    }
+
+    [Fact]
+    public async Task A_rename_replaces_another_value_only_when_asked_to()
+    {
+        await PutAsync("/s/a=1", "/s/b=stale", "/p/a=1", "/p/b=fresh");
+        Assert.Contains("add --overwrite", await RunAsync("rename /s/ /p/ --prefix -y", code: 1));
+        Assert.Equal("a=1 b=fresh", await StateAsync());
+        await RunAsync("rename /s/ /p/ --prefix -y --overwrite");
+        Assert.Equal("a=1 b=stale", await StateAsync());
+    }
+
+    /// <summary>The rename has copied all keys, and deleted /s/a, when it is interrupted.</summary>
+    [Theory]
+    [InlineData("put /p/a newer", "Wrote 2 of 2", "")]
+    [InlineData("put /p/c newer", "somebody has changed \"/p/c\"", "/s/b /s/c")]
+    [InlineData("del /s/c", "somebody has deleted \"/s/c\" meanwhile, and its copy \"/p/c\" remains", "/s/b")]
+    [InlineData("compaction 8", "revision 4 is compacted", "/s/b /s/c")]
+    public async Task The_command_that_resumes_a_rename_keeps_the_protection_of_its_plan(string change, string message,
+        string left)
+    {
+        await PutAsync("/s/a=1", "/s/b=2", "/s/c=3");
+        string resume = CommandsIn(await RunAsync("rename /s/ /p/ --prefix --dry-run"))[0];
+        await RunAllAsync("put /p/a 1", "put /p/b 2", "put /p/c 3", "del /s/a", change);
+        Assert.Contains(message, await RunAsync(resume, code: left.Length == 0 ? 0 : 1));
+        Assert.Equal(left, string.Join(' ', (await _client.GetPrefixAsync("/s/")).Select(pair => pair.KeyText)));
+    }
+
+    [Theory]
+    [InlineData("copy /p /p-old --prefix -y", "/p/a /p0", "etcdctl copy --prefix /p/ /p-old/\n")]
+    [InlineData("copy /p /p-old --prefix -y", "/p/a", "etcdctl copy --prefix /p/ /p-old/\n")]
+    [InlineData("rename a.v1 a.v2 --prefix --separator=. -y", "a.v1.x a.v10.x", " a.v1. a.v2.\n")]
+    [InlineData("rename a.v1. a.v2. --prefix -y", "a.v1.x a.v1.y/z", "Wrote 4 of 4")]
+    [InlineData("rename /v1 /v2 --prefix -y", "/v1 /v1/a", "Wrote 4 of 4")]
+    [InlineData("rename /v1 /v2 --prefix -y", "/v10/a /v11/a", "Wrote 4 of 4")]
+    [InlineData("rename /v1 /v2 --prefix --separator= -y", "/v1/a /v10/a", "Wrote 4 of 4")]
+    public async Task Prefixes_are_literal_unless_they_seem_to_lack_their_separator(string line, string keys, string message)
+    {
+        await PutAsync([.. keys.Split(' ').Select(key => $"{key}=1")]);
+        Assert.Contains(message, await RunAsync(line, code: message.StartsWith('W') ? 0 : 1));
+    }
+
+    [Theory]
+    [InlineData("import -", "--delete")]
+    [InlineData("import -", "--leased-keys=permanent")]
+    [InlineData("import - --leased-keys=1h", "--leased-keys=2h")]
+    [InlineData("import - --delete --prefix=/p/a/", "--prefix=/p/")]
+    [InlineData("copy /s/ /p/ --prefix", "--leased-keys=permanent")]
+    public async Task A_digest_does_not_approve_other_options(string reviewed, string added)
+    {
+        const string File = """{"prefix":"/p/","keys":[{"key":"/p/a/b","value":"1"}]}""";
+        await PutAsync("/p/unseen=1", "/s/a=1");
+        string command = CommandsIn(await RunAsync($"{reviewed} --dry-run", File))[0];
+        Assert.Contains("new plan without --plan-digest", await RunAsync($"{command} {added}", File, code: 1));
+        Assert.Equal("unseen=1", await StateAsync());
+    }
+
+    /// <summary>The parts are those that release 0.10.0 prints, without the cluster's ID.</summary>
+    [Theory]
+    [InlineData("import -", 0xfd364af1a92205b6UL, "1a8568d50f8b676c")]
+    [InlineData("copy /s/ /p/ --prefix", 0x26a4d5d44ceff5bdUL, "fa459f5c03a4c8f7")]
+    [InlineData("rename /s/ /p/ --prefix", 0x25ef82c086dab204UL, "fa459f5c03a4c8f7")]
+    public async Task The_digest_for_the_default_options_is_stable(string line, ulong request, string keys)
+    {
+        await PutAsync("/s/a=1");
+        ulong cluster = (await new LivePrefixClient(_client, ByteString.Empty).ReadHeadAsync(default)).ClusterId;
+        Assert.Contains($" --plan-digest={request ^ cluster:x16}-{keys} ", await RunAsync($"{line} --dry-run", FileOf("1")));
     }
 
     [Theory]
@@ -346,7 +447,7 @@ public sealed class PrefixCommandTests : IAsyncLifetime
     public async Task A_value_above_the_request_limit_stops_an_import_before_its_first_write()
     {
         string large = new('x', 8000);
-        Assert.Contains("nothing was written: \"/p/b\", with a value of 16000 bytes",
+        Assert.Contains("nothing was written.\nThe key \"/p/b\", with a value of 16000 bytes",
             await RunAsync("import - -y", FileOf("1", large + large), code: 1));
         Assert.Equal("", await StateAsync());
         await RunAsync("import - -y", FileOf(large, large));

@@ -56,6 +56,19 @@ public sealed class ValueDiffTests
         string[] Lines(int count) => [.. Enumerable.Range(0, count).Select(_ => $"{random.Next(50)}\n")];
     }
 
-    private static IEnumerable<string> Diff(string before, string after) =>
-        ValueDiff.Of(ByteString.CopyFromUtf8(before), ByteString.CopyFromUtf8(after));
+    [Theory]
+    [InlineData(500, false)]
+    [InlineData(501, true)]
+    [InlineData(500_000, true)]
+    public void A_comparison_ends_after_a_thousand_changed_lines_of_both_texts_and_says_so(int count, bool isCut)
+    {
+        (List<string> Lines, bool IsCut) diff = ValueDiff.Of(Repeat("a\n"), Repeat("b\n"));
+        Assert.Equal((500, 500), (diff.Lines.Count(line => line[0] == '-'), diff.Lines.Count(line => line[0] == '+')));
+        Assert.Equal((isCut, isCut), (diff.IsCut, diff.Lines[^1].Contains("is cut", StringComparison.Ordinal)));
+
+        ByteString Repeat(string line) => ByteString.CopyFromUtf8(string.Concat(Enumerable.Repeat(line, count)));
+    }
+
+    private static List<string> Diff(string before, string after) =>
+        ValueDiff.Of(ByteString.CopyFromUtf8(before), ByteString.CopyFromUtf8(after), maxChanged: int.MaxValue).Lines;
 }

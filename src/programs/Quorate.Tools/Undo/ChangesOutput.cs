@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Quorate.Admin.Undo;
 using Quorate.CommandLine;
 using Quorate.Protocol.KeyValues;
 

@@ -1,3 +1,4 @@
+using Quorate.Admin.Undo;
 using Quorate.CommandLine;
 
 namespace Quorate.Tools.Undo;
@@ -9,19 +10,20 @@ internal sealed class PlanApproval(PrefixCommandContext context, PlanOutput outp
         "Change nothing; print the planned writes, and a command that applies them without overwriting later changes");
     public static readonly Flag<bool> Yes = Flag.Boolean("yes",
         "Perform the planned writes without asking for confirmation; required if there is no terminal", 'y');
-    public static readonly Flag<long?> PlanRevision = RevisionOrTime.RevisionFlag("plan-revision",
+    public static readonly Flag<long?> Revision = RevisionOrTime.RevisionFlag("plan-revision",
         "Revision at which an earlier plan was made. If one of its keys was changed after that, nothing is written");
-    public static readonly Flag<string> PlanDigest = Flag.Text("plan-digest", "",
+    public static readonly Flag<PlanDigest?> Digest = Flag.Text("plan-digest", "",
         "Digest of an earlier plan, which also reveals deleted keys, and works after a compaction. If it differs, nothing is "
-        + "written");
+        + "written").Where(text => text.Length == 0 || PlanDigest.Parse(text) is not null, "must be the digest of a plan")
+        .Select(PlanDigest.Parse);
 
     /// <summary>Whether nobody reviews the plan before it is written.</summary>
     public bool IsUnattended { get; } = context.Flags.Get(Yes) && context.Flags.Get(DryRun)
         ? throw CommandException.BadArguments("give --yes or --dry-run, not both") : context.Flags.Get(Yes);
 
     /// <summary>Returns the flags that identify a plan.</summary>
-    public static string[] Identify(long revision, string digest) =>
-        [$"--{PlanRevision.Name}={revision}", $"--{PlanDigest.Name}={digest}"];
+    public static string[] Identify(long revision, PlanDigest digest) =>
+        [$"--{Revision.Name}={revision}", $"--{Digest.Name}={digest}"];
 
     /// <summary>Returns true if the plan is to be written, and false after a dry run.</summary>
     /// <param name="repeat">The command line that writes the same plan later.</param>
@@ -40,7 +42,7 @@ internal sealed class PlanApproval(PrefixCommandContext context, PlanOutput outp
                 : throw new CommandException(ExitCodes.Error, "nothing was written: without a terminal, --yes is required");
         }
 
-        context.Terminal.Error.Write($"Write {PlanOutput.Keys(output.Writes)}? Type yes: ");
+        context.Terminal.Error.Write($"Write {ValueText.Keys(output.Writes)}? Type yes: ");
         return keyboard.ReadLine()?.Trim().ToUpperInvariant() is "YES" or "Y" ? true
             : throw new CommandException(ExitCodes.Error, "nothing was written");
     }

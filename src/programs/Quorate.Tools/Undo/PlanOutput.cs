@@ -9,11 +9,7 @@ namespace Quorate.Tools.Undo;
 /// <param name="newLeaseTtl">The TTL of the new lease for keys that cannot keep their own; null if they get no lease.</param>
 internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool isJson, TimeSpan? newLeaseTtl)
 {
-    private readonly long[] _planned = new long[Enum.GetValues<UndoAction>().Length];
-    private long _keptLeases;
-    private long _replacedLeases;
-    private long _lostLeases;
-    private long _deletedWithLease;
+    private readonly long[] _planned = new long[Enum.GetValues<PlanAction>().Length];
     private long _cutValues;
 
     public long Written { get; private set; }
@@ -24,7 +20,7 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
     /// </summary>
     public long Skipped { get; private set; }
 
-    public long Writes => Planned(UndoAction.Create) + Planned(UndoAction.Update) + Planned(UndoAction.Delete);
+    public long Writes => Planned(PlanAction.Create) + Planned(PlanAction.Update) + Planned(PlanAction.Delete);
 
     private long Skips => _planned.Sum() - Writes;
 
@@ -53,20 +49,9 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
         }
     }
 
-    /// <summary>Whether the plan writes a key that has a lease before or afterwards.</summary>
-    public bool HasLeases => _keptLeases + _lostLeases + _deletedWithLease + (newLeaseTtl is null ? 0 : _replacedLeases) > 0;
-
-    public void ShowPlanned(UndoStep step)
+    public void ShowPlanned(PlanStep step)
     {
         _planned[(int)step.Action]++;
-        if (step.Writes)
-        {
-            _keptLeases += step is { Then.Lease: not 0, HasLeaseEnded: false } ? 1 : 0;
-            _replacedLeases += step.HasLeaseEnded ? 1 : 0;
-            _lostLeases += step is { Then.Lease: 0, Now.Lease: not 0 } ? 1 : 0;
-            _deletedWithLease += step is { Then: null, Now.Lease: not 0 } ? 1 : 0;
-        }
-
         if (isJson)
         {
             JsonLine.Write(terminal.Output, json =>
@@ -77,12 +62,14 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
                 json.WriteBoolean("leaseEnded", step.HasLeaseEnded);
             });
         }
-        else if (step is { Action: UndoAction.Update, Now.Value: var before, Then.Value: var after } && before != after
+        else if (step is { Action: PlanAction.Update, Now.Value: var before, Then.Value: var after } && before != after
             && (ValueText.IsCut(before) || ValueText.IsCut(after)) && ValueDiff.CanCompare(before, after))
         {
             terminal.Output.WriteLine($"update  {GoText.Quote(step.Key.Span)}  "
                 + $"{GoText.Size(before.Length)} -> {GoText.Size(after.Length)}{Leases(step)}");
-            foreach (string line in ValueDiff.Of(before, after))
+            (List<string> lines, bool isCut) = ValueDiff.Of(before, after);
+            _cutValues += isCut ? 1 : 0;
+            foreach (string line in lines)
             {
                 terminal.Output.WriteLine($"      {line}");
             }
@@ -94,10 +81,10 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
         }
     }
 
-    public void EndPlan(long revision, string digest) => EndPlan(json =>
+    public void EndPlan(long revision, PlanDigest digest) => EndPlan(json =>
     {
         json.WriteNumber("planRevision", revision);
-        json.WriteString("planDigest", digest);
+        json.WriteString("planDigest", $"{digest}");
     });
 
     /// <param name="identify">Writes the JSON fields that identify the plan.</param>
@@ -109,46 +96,26 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
             {
                 json.WriteString("type", "plan");
                 identify(json);
-                json.WriteNumber("create", Planned(UndoAction.Create));
-                json.WriteNumber("update", Planned(UndoAction.Update));
-                json.WriteNumber("delete", Planned(UndoAction.Delete));
+                json.WriteNumber("create", Planned(PlanAction.Create));
+                json.WriteNumber("update", Planned(PlanAction.Update));
+                json.WriteNumber("delete", Planned(PlanAction.Delete));
                 json.WriteNumber("skip", Skips);
             });
         }
 
         Say(Writes + Skips == 0 ? $"There is nothing to {kind.Command}."
-            : $"Keys: {Planned(UndoAction.Create)} to create, {Planned(UndoAction.Update)} to update, "
-                + $"{Planned(UndoAction.Delete)} to delete, {Skips} to skip.");
+            : $"Keys: {Planned(PlanAction.Create)} to create, {Planned(PlanAction.Update)} to update, "
+                + $"{Planned(PlanAction.Delete)} to delete, {Skips} to skip.");
         if (_cutValues > 0)
         {
-            Say($"The values of {Keys(_cutValues)} are shown only in part. --write-out json has them whole.");
-        }
-    }
-
-    /// <summary>Says what an undo or an import does with keys that have a lease.</summary>
-    public void ExplainLeases()
-    {
-        (long Count, string Text)[] leases =
-        [
-            (_keptLeases, "written with the lease of that revision, and deleted when it ends"),
-            (Planned(UndoAction.SkipLeaseEnded), "skipped, because the lease has ended; see --ended-leases"),
-            (Planned(UndoAction.SkipLeased), "skipped, because of a lease, as a lock or a registration has; see --leased-keys"),
-            (_replacedLeases, newLeaseTtl is { } ttl
-                ? $"written with one new lease of {GoText.Duration(ttl)}, because the old one {kind.WhyNoLease}"
-                : $"made permanent, because the lease {kind.WhyNoLease}"),
-            (_lostLeases, $"made permanent, as {kind.Source}"),
-            (_deletedWithLease, "deleted in spite of a lease, which may be that of a lock or a registration"),
-        ];
-        foreach ((long count, string text) in leases.Where(line => line.Count > 0))
-        {
-            Say($"Leases: {Keys(count)} will be {text}.");
+            Say($"The values of {ValueText.Keys(_cutValues)} are shown only in part. --write-out json has them whole.");
         }
     }
 
     /// <summary>
     /// Counts the outcome of a planned write. A step that no longer has <c>Writes</c> was skipped by the writer, and is printed.
     /// </summary>
-    public void ShowDone(UndoStep step)
+    public void ShowDone(PlanStep step)
     {
         if (step.Writes)
         {
@@ -169,7 +136,7 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
 
     /// <param name="failure">What has ended the work early; null if it is finished.</param>
     /// <param name="describe">Writes further JSON fields.</param>
-    public void EndWriting(Exception? failure, Action<Utf8JsonWriter>? describe = null)
+    public void EndWriting(Exception? failure, Action<Utf8JsonWriter> describe)
     {
         if (isJson)
         {
@@ -179,12 +146,12 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
                 json.WriteBoolean("finished", failure is null);
                 json.WriteNumber("written", Written);
                 json.WriteNumber("skipped", Skipped);
-                describe?.Invoke(json);
+                describe(json);
             });
         }
 
-        Say($"Wrote {Written} of {Keys(Writes)}.");
-        if (failure is not (null or PlanStoppedException or EtcdException { IsTransient: false }))
+        Say($"Wrote {Written} of {ValueText.Keys(Writes)}.");
+        if (failure is not (null or PlanStoppedException or CommandException or EtcdException { IsTransient: false }))
         {
             Say("A transaction that got no response may have been written too. The first command above continues safely.");
         }
@@ -194,22 +161,17 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
     public CommandException Stopped(PlanStoppedException reason) => new(ExitCodes.Error, Written == 0
         ? $"nothing was written: {reason.Message}" : $"{reason.Message}; a new plan shows what is left");
 
-    public static CommandException DoesNotFit(IEnumerable<string> obstacles) =>
-        new(ExitCodes.Error, string.Join('\n', obstacles.Prepend("the plan does not fit, and nothing was written.")));
-
-    public static string Keys(long count) => count == 1 ? "1 key" : $"{count} keys";
-
-    private static void WriteStep(Utf8JsonWriter json, string type, UndoStep step)
+    private static void WriteStep(Utf8JsonWriter json, string type, PlanStep step)
     {
         (string action, string? reason) = step.Action switch
         {
-            UndoAction.Create => ("create", null),
-            UndoAction.Update => ("update", null),
-            UndoAction.Delete => ("delete", null),
-            UndoAction.SkipChanged => ("skip", "changed"),
-            UndoAction.SkipLeaseEnded => ("skip", "leaseEnded"),
-            UndoAction.SkipDenied => ("skip", "denied"),
-            UndoAction.SkipLeased => ("skip", "leased"),
+            PlanAction.Create => ("create", null),
+            PlanAction.Update => ("update", null),
+            PlanAction.Delete => ("delete", null),
+            PlanAction.SkipChanged => ("skip", "changed"),
+            PlanAction.SkipLeaseEnded => ("skip", "leaseEnded"),
+            PlanAction.SkipDenied => ("skip", "denied"),
+            PlanAction.SkipLeased => ("skip", "leased"),
             _ => ("skip", "tooLarge"),
         };
         json.WriteString("type", type);
@@ -229,34 +191,35 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
         json.WriteStartObject(name);
         json.WriteBase64String("value", pair.Value.Span);
         json.WriteNumber("revision", pair.ModRevision);
-        json.WriteString("lease", pair.Lease is 0 or UndoStep.ForeignLease ? null : GoText.LeaseId(pair.Lease));
+        json.WriteString("lease", pair.Lease is 0 or PlanStep.ForeignLease ? null : GoText.LeaseId(pair.Lease));
         json.WriteEndObject();
     }
 
     private static string LeaseName(long lease) => lease switch
     {
         0 => "no lease",
-        UndoStep.ForeignLease => "its lease",
+        PlanStep.ForeignLease => "its lease",
         _ => $"lease {GoText.LeaseId(lease)}",
     };
 
-    public long Planned(UndoAction action) => _planned[(int)action];
+    public long Planned(PlanAction action) => _planned[(int)action];
 
-    private string Line(UndoStep step)
+    private string Line(PlanStep step)
     {
         string key = GoText.Quote(step.Key.Span);
         return step.Action switch
         {
-            UndoAction.Create => $"create  {key}  {ValueText.Of(step.Then!.Value)}{Leases(step)}",
-            UndoAction.Update => $"update  {key}  {ValueText.OfChange(step.Now!.Value, step.Then!.Value)}{Leases(step)}",
-            UndoAction.Delete => $"delete  {key}  {ValueText.Of(step.Now!.Value)}{Leases(step)}",
-            UndoAction.SkipChanged => $"skip    {key}  it was changed later",
-            UndoAction.SkipLeaseEnded => $"skip    {key}  its {LeaseName(step.Then!.Lease)} has ended",
-            UndoAction.SkipLeased when step is { Now: null, HasLeaseEnded: false } =>
+            PlanAction.Create => $"create  {key}  {ValueText.Of(step.Then!.Value)}{Leases(step)}",
+            PlanAction.Update => $"update  {key}  {ValueText.OfChange(step.Now!.Value, step.Then!.Value)}{Leases(step)}",
+            PlanAction.Delete => $"delete  {key}  {ValueText.Of(step.Now!.Value)}{Leases(step)}",
+            PlanAction.SkipChanged => $"skip    {key}  it was changed later",
+            PlanAction.SkipLeaseEnded => $"skip    {key}  its {LeaseName(step.Then!.Lease)} has ended",
+            PlanAction.SkipLeased when step is { Now: null, HasLeaseEnded: false } =>
                 $"skip    {key}  it was a place in the queue of a lock or an election",
-            UndoAction.SkipLeased =>
+            PlanAction.SkipLeased when step.Guard is { Lease: not 0 } => $"skip    {key}  its source has a lease",
+            PlanAction.SkipLeased =>
                 $"skip    {key}  it has a lease in the {(step.Now is { Lease: not 0 } ? "cluster" : "file")}",
-            UndoAction.SkipDenied =>
+            PlanAction.SkipDenied =>
                 $"skip    {key}  this user may not write it, or another key of its {LeaseName(step.Then!.Lease)}",
             _ => $"skip    {key}  it is too large for a transaction of this cluster (--max-request-bytes)",
         };
@@ -265,7 +228,7 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
     /// <summary>
     /// Describes a key's lease before a step (<c>Now</c>) and after it (<c>Then</c>); empty if neither state has a lease.
     /// </summary>
-    private string Leases(UndoStep step)
+    private string Leases(PlanStep step)
     {
         string? before = step.Now is null ? null : LeaseName(step.Now.Lease);
         string? after = step switch

@@ -1,137 +1,64 @@
-using Quorate.Admin.Exports;
+using Google.Protobuf;
 using Quorate.Admin.Undo;
 using Quorate.CommandLine;
 
 namespace Quorate.Tools.Undo;
 
 /// <summary>
-/// Shows the plan of an undo or an import, which is its list of writes, checks that the cluster has room for it, asks for
-/// confirmation, and writes it.
+/// Shows the review of a plan, asks for confirmation, and reports on its writes, for an undo, an import, a copy and a rename.
 /// </summary>
 internal sealed class PlanRunner : IDisposable
 {
-    private readonly PlanKind _kind;
-    private readonly LeasePolicy _leases;
     private readonly SuggestedCommands _commands;
-    private readonly PlanApproval _approval;
-    private readonly PlanFile _plan;
 
     public PlanRunner(PrefixCommandContext context, PlanKind kind, LeasePolicy leases)
     {
-        (_kind, _leases, _commands) = (kind, leases, new(context));
+        Kind = kind;
+        _commands = new(context);
+        NewLeaseTtl = leases.NewTtl;
         Output = new(kind, context.Terminal, context.IsJson, leases.NewTtl);
-        _approval = new(context, Output);
-        _plan = new();
+        Approval = new(context, Output);
     }
+
+    public PlanKind Kind { get; }
+
+    public TimeSpan? NewLeaseTtl { get; }
 
     public PlanOutput Output { get; }
 
-    public bool IsUnattended => _approval.IsUnattended;
+    public PlanApproval Approval { get; }
 
-    /// <summary>
-    /// Prints the steps of a plan, and saves those that change a key for <c>ApplyAsync</c>. It writes nothing to the cluster.
-    /// </summary>
-    public async Task PlanAsync(IAsyncEnumerable<UndoStep> steps)
+    public void Dispose() => Output.Flush();
+
+    /// <summary>Prints the notes on a plan.</summary>
+    /// <param name="obstacles">Those that the command has found by itself.</param>
+    /// <exception cref="CommandException">The plan has an obstacle.</exception>
+    public async Task ReviewAsync(PlanReview review, IEnumerable<string> obstacles, CancellationToken cancellation)
     {
-        await foreach (UndoStep step in steps.ConfigureAwait(false))
+        foreach (string note in review.Notes())
         {
-            Output.ShowPlanned(step);
-            if (step.Writes)
-            {
-                _plan.Add(step);
-            }
+            Output.Say(note);
+        }
+
+        string[] all =
+            [.. obstacles, .. await review.FindObstaclesAsync(!Approval.IsUnattended, cancellation).ConfigureAwait(false)];
+        if (all.Length > 0)
+        {
+            throw new CommandException(ExitCodes.Error, string.Join('\n', ["nothing was written.", .. all]));
         }
     }
 
-    public void Dispose()
+    /// <summary>Returns the commands, one on each line, that undo the plan's writes under some prefixes, in this order.</summary>
+    /// <param name="until">The last revision to undo; 0 for all.</param>
+    public string Reverse(PlanReview review, ByteString[] prefixes, long before, long until) =>
+        string.Join('\n', prefixes.Select(prefix => _commands.Reverse(prefix, before, until, review.HasLeases)));
+
+    /// <summary>Waits for the writes of a plan, and prints their result and how to undo them.</summary>
+    /// <param name="before">A revision before the first write.</param>
+    /// <param name="prefixes">Those of the written keys, in the order in which they should be undone.</param>
+    /// <exception cref="CommandException">The plan was written only in part.</exception>
+    public async Task FinishAsync(Task writing, PlanWriter writer, PlanReview review, long before, ByteString[] prefixes)
     {
-        _plan.Dispose();
-        Output.Flush();
-    }
-
-    /// <param name="repeat">
-    /// The command line that writes the same steps, which is suggested after a dry run and for an interrupted run.
-    /// </param>
-    /// <param name="check">Checks that the plan still holds after the user has answered, which may have taken any time.</param>
-    /// <exception cref="CommandException">The plan does not fit, was not confirmed, or was written only in part.</exception>
-    public async Task ApplyAsync(LivePrefixClient live, string repeat, Func<Task>? check, CancellationToken cancellation)
-    {
-        Output.ExplainLeases();
-        if (_plan.Count == 0)
-        {
-            return;
-        }
-
-        UndoCapacityCheck capacity = await UndoCapacityCheck.ReadAsync(live.Client, cancellation).ConfigureAwait(false);
-        foreach (UndoStep step in _plan.Read())
-        {
-            capacity.Add(step);
-        }
-
-        if (await capacity.FindObstaclesAsync(cancellation).ConfigureAwait(false) is [_, ..] obstacles)
-        {
-            throw PlanOutput.DoesNotFit([.. obstacles, _kind.SpaceAdvice]);
-        }
-
-        var writer = new UndoWriter(live, _leases.NewTtl, Output.ShowDone) { IsStrict = _kind.IsStrict };
-        if (!IsUnattended)
-        {
-            await CheckLargestAsync(writer, isPreview: true, cancellation).ConfigureAwait(false);
-        }
-
-        if (_plan.FirstKubernetesKey is { } key)
-        {
-            Output.Say(_plan.KubernetesCount == _plan.Count ? KubernetesKeys.Warning
-                : $"Keys that look like Kubernetes objects: {_plan.KubernetesCount} of {_plan.Count}, beginning with "
-                    + $"{ValueText.Of(key)}. {KubernetesKeys.Advice}");
-        }
-
-        if (!_approval.IsGiven(repeat))
-        {
-            return;
-        }
-
-        try
-        {
-            if (check is not null && !IsUnattended)
-            {
-                await check().ConfigureAwait(false);
-            }
-
-            await WriteAsync(live, writer, repeat, cancellation).ConfigureAwait(false);
-        }
-        catch (PlanStoppedException error)
-        {
-            throw Output.Stopped(error);
-        }
-
-        if (Output.Skipped > 0)
-        {
-            throw new CommandException(ExitCodes.Error,
-                $"{PlanOutput.Keys(Output.Skipped)} of the plan had to be skipped; a new plan shows what is left");
-        }
-    }
-
-    private async Task CheckLargestAsync(UndoWriter writer, bool isPreview, CancellationToken cancellation)
-    {
-        if (_kind.IsStrict
-            && await writer.FindTooLargeAsync(_plan.Read(), isPreview, cancellation).ConfigureAwait(false) is { } large)
-        {
-            throw new CommandException(ExitCodes.Error,
-                $"nothing was written: {ValueText.Of(large.Key)}, {ImportPlanner.DescribeTooLarge(large)}");
-        }
-    }
-
-    private async Task WriteAsync(LivePrefixClient live, UndoWriter writer, string repeat, CancellationToken cancellation)
-    {
-        await CheckLargestAsync(writer, isPreview: false, cancellation).ConfigureAwait(false);
-
-        // The commands to continue and to go back are printed before the first write, because the process may be killed at
-        // any time.
-        long before = (await live.ReadHeadAsync(cancellation).ConfigureAwait(false)).Revision;
-        Output.Say($"Writing. If this is interrupted, the first command continues, and the second one goes back:\n"
-            + $"{repeat}\n{_commands.Reverse(live.Prefix, before, 0, Output.HasLeases)}");
-        Task writing = writer.WriteAsync(_plan.Read().ToAsyncEnumerable(), cancellation);
         await writing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         Output.EndWriting(writing.IsCanceled ? new OperationCanceledException() : writing.Exception?.InnerException, json =>
         {
@@ -152,13 +79,19 @@ internal sealed class PlanRunner : IDisposable
         {
             throw new CommandException(ExitCodes.Error, $"{error.Message}\n"
                 + "Raise the limit, the quota or the members' memory, whichever is used up, and continue with the first command "
-                + $"above. {_kind.SpaceAdvice}");
+                + $"above. {Kind.SpaceAdvice}");
         }
 
         if (Output.Written > 0)
         {
-            Output.Say($"To undo this {_kind.Command}, as long as revision {before} is not compacted:\n"
-                + _commands.Reverse(live.Prefix, before, writer.LastRevision, Output.HasLeases));
+            Output.Say($"To undo this {Kind.Command}, as long as revision {before} is not compacted:\n"
+                + Reverse(review, prefixes, before, writer.LastRevision));
+        }
+
+        if (Output.Skipped > 0)
+        {
+            throw new CommandException(ExitCodes.Error,
+                $"{ValueText.Keys(Output.Skipped)} of the plan had to be skipped; a new plan shows what is left");
         }
     }
 }

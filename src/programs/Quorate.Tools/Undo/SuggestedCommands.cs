@@ -3,7 +3,7 @@ using Quorate.CommandLine;
 
 namespace Quorate.Tools.Undo;
 
-/// <summary>The commands that an undo or an import suggests. They repeat its flags, but no password or token.</summary>
+/// <summary>The commands that a command with a plan suggests. They repeat its flags, but no password or token.</summary>
 internal sealed class SuggestedCommands(PrefixCommandContext context)
 {
     private static readonly FlagSet.Flag[] s_neverRepeated =
@@ -13,14 +13,18 @@ internal sealed class SuggestedCommands(PrefixCommandContext context)
     ];
 
     /// <summary>
-    /// Returns the command line that performs the writes that an undo or an import has just shown. It has the user's flags, and
-    /// --yes.
+    /// Returns the command line that performs the writes of the plan that was just shown. It has the user's flags, and --yes.
     /// </summary>
     /// <param name="replaced">
     /// The given flags to leave out, because <paramref name="added"/> replaces them with flags that identify this very plan.
     /// </param>
     public string Repeat(string command, FlagSet.Flag[] replaced, string[] added) => Format(command,
         [.. Given(ConnectionFlags.Define().Concat(context.Flags.All).Except(replaced)), .. added, "--yes"], context.Arguments);
+
+    /// <summary>Returns the user's command line with other arguments. It makes a new plan, and asks before it writes.</summary>
+    public string Correct(string command, string[] arguments) => Format(command,
+        [.. Given(ConnectionFlags.Define().Concat(context.Flags.All).Except([PlanApproval.Revision, PlanApproval.Digest]))],
+        arguments);
 
     /// <summary>
     /// Returns an "undo" command line that puts a prefix back to a revision. Unless <c>until</c> is 0, it undoes only the changes

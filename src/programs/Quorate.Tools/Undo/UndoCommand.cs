@@ -47,8 +47,9 @@ internal sealed class UndoCommand(PrefixCommandContext context)
         using var runner = new PlanRunner(context, PlanKind.Undo, _leases);
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         var live = new LivePrefixClient(client, _prefix);
-        string repeat = await PlanAsync(live, runner, cancellation).ConfigureAwait(false);
-        await runner.ApplyAsync(live, repeat, check: null, cancellation).ConfigureAwait(false);
+        using StoredPlan plan = await StoredPlan.BeginAsync(runner, live, cancellation).ConfigureAwait(false);
+        string repeat = await PlanAsync(live, runner, plan, cancellation).ConfigureAwait(false);
+        await plan.ApplyAsync(repeat, check: null, cancellation).ConfigureAwait(false);
         return ExitCodes.Success;
     }
 
@@ -62,19 +63,21 @@ internal sealed class UndoCommand(PrefixCommandContext context)
     };
 
     /// <summary>
-    /// Finds the state to go back to, prints the plan, and leaves its steps in the runner without writing them. Returns a command
+    /// Finds the state to go back to, and adds the steps to the plan, which prints them without writing them. Returns a command
     /// line that names the plan's exact revisions, so that it applies the same plan later.
     /// </summary>
-    private async Task<string> PlanAsync(LivePrefixClient live, PlanRunner runner, CancellationToken cancellation)
+    private async Task<string> PlanAsync(LivePrefixClient live, PlanRunner runner, StoredPlan plan,
+        CancellationToken cancellation)
     {
         var choice = new RequestedUndoTarget(_moment, _until, await live.ReadHeadAsync(cancellation).ConfigureAwait(false));
         PlanOutput output = runner.Output;
+        bool isUnattended = runner.Approval.IsUnattended;
         UndoTargetState? target = null;
         try
         {
             (target, string[] source) = context.Backup is { } backup
                 ? await backup.FindTargetAsync(live, choice, output, cancellation).ConfigureAwait(false)
-                : (await choice.FromClusterAsync(live, output, runner.IsUnattended, cancellation).ConfigureAwait(false), []);
+                : (await choice.FromClusterAsync(live, output, isUnattended, cancellation).ConfigureAwait(false), []);
             long until = _until > 0 ? _until : choice.Head.Revision;
             output.Say($"Plan to put {(_prefix.IsEmpty ? "all keys" : $"the prefix {GoText.Quote(_prefix.Span)}")} back to "
                 + $"revision {target.Revision}, by undoing the changes up to revision {until}:");
@@ -83,7 +86,7 @@ internal sealed class UndoCommand(PrefixCommandContext context)
                 WritesWithoutTheirLease = _leases.Writes,
                 OverwritesLeasedKeys = context.Flags.Get(s_overwritesLeased),
             });
-            await runner.PlanAsync(planner.PlanAsync(choice.Head.Revision, cancellation)).ConfigureAwait(false);
+            await plan.AddAsync(planner.PlanAsync(choice.Head.Revision, cancellation)).ConfigureAwait(false);
             output.EndPlan(json =>
             {
                 json.WriteNumber("revision", target.Revision);

@@ -7,9 +7,15 @@ using Quorate.CommandLine;
 
 namespace Quorate.Tools.Undo;
 
-/// <summary>Shows all changed lines of a text, with the unchanged ones next to them, and folds the others.</summary>
+/// <summary>Shows the changed lines of a text, with the unchanged ones next to them, and folds the others.</summary>
 internal static class ValueDiff
 {
+    /// <summary>
+    /// Nobody reviews more changed lines of one value. Ending there also bounds the work, because only windows with many changes
+    /// are slow to compare.
+    /// </summary>
+    private const int MaxChangedLines = 1000;
+
     private const int MaxLineBytes = 100;
     private const int ContextLines = 1;
 
@@ -21,27 +27,35 @@ internal static class ValueDiff
 
     public static bool CanCompare(ByteString before, ByteString after) => Utf8.IsValid(before.Span) && Utf8.IsValid(after.Span);
 
-    /// <summary>Returns lines that begin with - or + if they are removed or added, and otherwise with a space.</summary>
-    public static IEnumerable<string> Of(ByteString before, ByteString after)
+    /// <summary>
+    /// Returns lines that begin with - or + if they are removed or added, and otherwise with a space. If there are too many
+    /// changes, the last line says so.
+    /// </summary>
+    public static (List<string> Lines, bool IsCut) Of(ByteString before, ByteString after, int maxChanged = MaxChangedLines)
     {
         string[] old = [.. LinesOf(before)], fresh = [.. LinesOf(after)];
-        int shown = 0;
+        List<string> lines = [];
+        int shown = 0, room = maxChanged;
         foreach (DiffBlock block in Compare(old, fresh))
         {
-            IEnumerable<string> changed = old.Skip(block.DeleteStartA).Take(block.DeleteCountA).Select(line => $"- {line}")
-                .Concat(fresh.Skip(block.InsertStartB).Take(block.InsertCountB).Select(line => $"+ {line}"));
-            foreach (string line in Fold(old, shown, block.DeleteStartA).Concat(changed))
+            // If the block does not fit, both of its sides get a share of the room.
+            int removed = Math.Min(block.DeleteCountA, Math.Max(room / 2, room - block.InsertCountB));
+            int added = Math.Min(block.InsertCountB, room - removed);
+            lines.AddRange(Fold(old, shown, block.DeleteStartA));
+            lines.AddRange(old.Skip(block.DeleteStartA).Take(removed).Select(line => $"- {line}"));
+            lines.AddRange(fresh.Skip(block.InsertStartB).Take(added).Select(line => $"+ {line}"));
+            if (removed < block.DeleteCountA || added < block.InsertCountB)
             {
-                yield return line;
+                lines.Add($"... the comparison is cut after {maxChanged} changed lines, and more follow");
+                return (lines, true);
             }
 
+            room -= removed + added;
             shown = block.DeleteStartA + block.DeleteCountA;
         }
 
-        foreach (string line in Fold(old, shown, old.Length))
-        {
-            yield return line;
-        }
+        lines.AddRange(Fold(old, shown, old.Length));
+        return (lines, false);
     }
 
     private static IEnumerable<string> Fold(string[] lines, int start, int end)

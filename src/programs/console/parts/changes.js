@@ -1,4 +1,4 @@
-import { ApiError, backend, call, session } from './api.js';
+import { ApiError, backend, call, session, UNAVAILABLE } from './api.js';
 import { administer, judgedMembers } from './cluster.js';
 import { copyable, quote, tell, told } from './command.js';
 import { addAtGateway, callMember } from './direct.js';
@@ -11,6 +11,9 @@ import { ask, confirm, inform, notify } from './notice.js';
  * @typedef {import('./cluster.js').Member} Member
  * @typedef {{ name: string, peerUrl: string, clientUrl: string, isLearner: boolean }} Newcomer
  */
+
+/** After this long, a move of the leadership is given up, so that it does not surprise anybody much later. */
+const MOVE_MS = 15_000;
 
 /** @param {Member} member */
 export async function promote(member) {
@@ -25,12 +28,21 @@ export async function promote(member) {
  * @param {Member} member
  */
 export async function moveLeader(member) {
-  const leader = (await judgedMembers()).list.find((each) => each.isLeader);
-  if (!leader) {
-    throw new ApiError('the cluster has no leader', 14);
-  }
+  const leader = await administer(async () => {
+    const limit = new AbortController();
+    const timer = setTimeout(() => limit.abort(new ApiError('The move of the leadership has timed out', UNAVAILABLE)), MOVE_MS);
+    try {
+      const found = (await judgedMembers(limit.signal)).list.find((each) => each.isLeader);
+      if (!found) {
+        throw new ApiError('the cluster has no leader', UNAVAILABLE);
+      }
 
-  await callMember(leader.decimal, '/v3/maintenance/transfer-leadership', { targetID: member.decimal });
+      await callMember(found.decimal, '/v3/maintenance/transfer-leadership', { targetID: member.decimal }, limit.signal);
+      return found;
+    } finally {
+      clearTimeout(timer);
+    }
+  });
   tell(['move-leader', member.id], { endpoint: leader.clientUrls[0] });
   notify(`${member.name} leads now.`);
 }
@@ -82,7 +94,9 @@ export async function add() {
 
 /** @param {Member} member One that was added, and has not been started. The cluster does not know its name yet. */
 export const startCommand = ({ peerUrls: [peerUrl] }) =>
-  showStart(askForNewcomer('Start a member', 'It was added already.', { peerUrl }, { 'Show the command': addMember }));
+  showStart(
+    askForNewcomer('Start a member', 'It was added already.', { peerUrl, isAdded: true }, { 'Show the command': addMember }),
+  );
 
 /** @param {Promise<{ name: string, command: string[] } | null>} answer */
 async function showStart(answer) {
@@ -138,7 +152,7 @@ export async function replace(old) {
         },
       );
     });
-  if (await askForNewcomer(`Replace ${old.name}?`, effect, { name: old.isUp ? '' : old.name }, { Replace: begin })) {
+  if (await askForNewcomer(`Replace ${old.name}?`, effect, old.isUp ? {} : successorOf(old), { Replace: begin })) {
     const hint = 'Closing this dialog stops the replacement. The command at the bottom of the page continues it.';
     await inform(`Replacing ${old.name}`, commands, h('p', {}, hint), progress, fault);
     if (!isOver) {
@@ -147,6 +161,16 @@ export async function replace(old) {
   }
 
   ended.abort();
+}
+
+/**
+ * A dead member usually comes back on its own host. A client URL on another host may be that of a load balancer.
+ *
+ * @param {Member} old
+ */
+function successorOf({ name, peerUrls: [peerUrl], clientUrls }) {
+  const hostOf = (/** @type {string} */ url) => URL.canParse(url) && new URL(url).hostname;
+  return { name, peerUrl, clientUrl: clientUrls.find((url) => hostOf(url) === hostOf(peerUrl)) };
 }
 
 /** @param {string[]} words Each flag after the first gets a line. */
@@ -167,7 +191,7 @@ const startView = (words) => [
  * @template {object} T
  * @param {string} title
  * @param {string} effect
- * @param {{ name?: string, peerUrl?: string }} known A name is only proposed, and a peer URL is fixed.
+ * @param {Partial<Newcomer> & { isAdded?: boolean }} known It is only proposed, except for the peer URL of an added member.
  * @param {Record<string, (newcomer: Newcomer) => Promise<T>>} actions By their buttons.
  * @returns {Promise<(T & { name: string }) | null>}
  */
@@ -183,8 +207,12 @@ function askForNewcomer(title, effect, known, actions) {
   const required = !session.hasRoutes;
   const optional = required ? '' : ' (optional)';
   const peer = h('input', { type: 'url', pattern, required, placeholder: 'http://192.168.10.117:2380' });
-  Object.assign(peer, known.peerUrl && { value: known.peerUrl, readOnly: true });
+  Object.assign(peer, known.peerUrl && { value: known.peerUrl, readOnly: Boolean(known.isAdded) });
   const client = h('input', { type: 'url', pattern, required, placeholder: !required && 'the same host, one port lower' });
+  client.value = known.clientUrl ?? '';
+
+  // The proposed client URL belongs to the proposed peer URL.
+  peer.oninput = () => client.value === known.clientUrl && (client.value = '');
   const learner = h('input', { type: 'checkbox' });
   const asLearner = session.hasRoutes
     ? 'with “Add it now”, you can promote it; otherwise it is a read replica, and never votes'
@@ -216,7 +244,7 @@ function askForNewcomer(title, effect, known, actions) {
         h('label', {}, isReplacement ? 'Name of the new member' : 'Name', name),
         h('label', {}, `Peer URL${optional}`, peer),
         h('label', {}, `Client URL${optional}`, client),
-        !isReplacement && !known.peerUrl && h('label', { class: 'check' }, learner, `As a learner: ${asLearner}`),
+        !isReplacement && !known.isAdded && h('label', { class: 'check' }, learner, `As a learner: ${asLearner}`),
         fault,
         h(
           'div',

@@ -21,6 +21,7 @@ import { notify } from './notice.js';
  * @property {string} condition A MemberCondition, in lower case.
  * @property {string | null} [quorateVersion] Missing for Go etcd.
  * @property {number} lag Entries of the log that it has not applied yet.
+ * @property {number} [quotaUsed] The bytes that count towards its quota; 0 if it does not tell, as for Go etcd's whole file.
  * @property {string | null} obstacle Why it cannot be removed.
  * @property {Status | null} status Null if there is no response from it.
  *
@@ -47,9 +48,12 @@ import { notify } from './notice.js';
  * @property {{ isFault: boolean, text: string, command: string | null }[]} concerns
  */
 
-/** @returns {Promise<{ list: Member[], verdict: Verdict | null }>} In the order of their names. */
-export async function judgedMembers() {
-  const { members, verdict } = await observeMembers();
+/**
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<{ list: Member[], verdict: Verdict | null }>} In the order of their names.
+ */
+export async function judgedMembers(signal) {
+  const { members, verdict } = await observeMembers(signal);
   /** @type {Member[]} */
   const list = members.map((each) => ({ ...each, status: each.status && toStatus(each.status) }));
   list.sort((one, other) =>

@@ -78,7 +78,8 @@ function diff(old, fresh) {
   const rowsOf = (kind, lines) => lines.map((line) => ({ kind, line }));
   let edit = findEdits(old, fresh);
   if (edit === undefined) {
-    return [...rowsOf('old', old), ...rowsOf('new', fresh)];
+    const cut = `the comparison is cut after ${MOST_EDITS.toLocaleString('en')} differences, so all lines are shown as changed`;
+    return [...rowsOf('about', [cut]), ...rowsOf('old', old), ...rowsOf('new', fresh)];
   }
 
   const parts = [];

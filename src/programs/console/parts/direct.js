@@ -27,9 +27,12 @@ const pausedUntil = new Map();
 /** @type {{ urls: string, frame: HTMLIFrameElement, loaded: Promise<unknown> } | undefined} */
 let connector;
 
-/** @returns {Promise<{ members: Listed[], verdict: import('./cluster.js').Verdict | null }>} */
-export async function observeMembers() {
-  const verdict = session.hasRoutes ? await backend('members') : null;
+/**
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<{ members: Listed[], verdict: import('./cluster.js').Verdict | null }>}
+ */
+export async function observeMembers(signal) {
+  const verdict = session.hasRoutes ? await backend('members', {}, { signal }) : null;
   /** @type {Listed[]} */
   const members = session.hasRoutes ? verdict.members : await listAtGateway();
   const unasked = members.filter((each) => ['connected', 'silent'].includes(each.condition));
@@ -48,10 +51,11 @@ export async function observeMembers() {
  * @param {string} member Its decimal ID.
  * @param {string} path
  * @param {object} [request]
+ * @param {AbortSignal} [signal] Once it has ended, the call is no longer sent.
  */
-export async function callMember(member, path, request = {}) {
+export async function callMember(member, path, request = {}, signal) {
   try {
-    return await backend('relay', { member, path, request });
+    return await backend('relay', { member, path, request }, { signal });
   } catch (error) {
     // After any other error, the member may have received the request.
     if (session.hasRoutes && !(error instanceof ApiError && error.isUnsent)) {
@@ -63,7 +67,7 @@ export async function callMember(member, path, request = {}) {
     for (const url of usable(session.hasRoutes ? urls : [...urls, host], member, all)) {
       const proofs = await Promise.all(Array.from({ length: PROOFS }, () => statusAt(url, member, all, 3 * TIMEOUT)));
       if (proofs.every(Boolean)) {
-        return send(url + path, request, all);
+        return send(url + path, request, all, () => signal);
       }
     }
 
@@ -148,16 +152,15 @@ function usable(urls, member, all) {
 
 /** @type {(url: string, member: string, all: Listed[], timeout: number) => Promise<any>} Null unless that member responds. */
 async function statusAt(url, member, all, timeout) {
-  const status = await send(url + STATUS, {}, all, timeout).catch(() => null);
+  const status = await send(url + STATUS, {}, all, () => AbortSignal.timeout(timeout)).catch(() => null);
   return status?.header?.member_id === member ? status : null;
 }
 
-/** @type {(url: string, request: object, all: Listed[], timeout?: number) => Promise<any>} */
-async function send(url, request, all, timeout) {
+/** @type {(url: string, request: object, all: Listed[], limit: () => AbortSignal | undefined) => Promise<any>} */
+async function send(url, request, all, limit) {
   const sender = isStatic ? window : await connectorFor(all);
   return withLogin(async () => {
-    const signal = timeout ? AbortSignal.timeout(timeout) : null;
-    const response = await sender.fetch(url, { ...requestOf(request), redirect: 'error', signal });
+    const response = await sender.fetch(url, { ...requestOf(request), redirect: 'error', signal: limit() });
     if (!response.ok) {
       throw Object.assign(errorOf(await response.text(), response.status), { isMinor: true });
     }

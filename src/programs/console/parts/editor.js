@@ -5,7 +5,7 @@ import { diffView } from './diff.js';
 import { fill, h } from './dom.js';
 import { findJsonError, formatJson, parseJson } from './json.js';
 import { ask, notify, unfinished } from './notice.js';
-import { link, redraw } from './route.js';
+import { here, link, redraw } from './route.js';
 import { typeOf } from './values.js';
 
 /** @typedef {import('./api.js').KeyValue} KeyValue */
@@ -68,7 +68,7 @@ export function drawEditor(place, key, current, signal) {
   const keep = () => (drafts.set(name, { seen, form: { ...form, text: field.value } }), unfinished.add(name));
   const close = () => (drafts.delete(name), unfinished.delete(name), signal.aborted || reopen(key));
   const field = h('textarea', { rows: 16, spellcheck: false, dir: 'ltr', value: text, oninput: keep });
-  const back = h('a', { href: link('key', { key: toParameter(key) }) }, 'Your edit is not saved yet. Return to it');
+  const back = h('a', { href: link('key', keyParameters(key)) }, 'Your edit is not saved yet. Return to it');
   signal.addEventListener('abort', () => drafts.has(name) && location.hash !== back.hash && notify(back));
   const fault = h('p', { class: 'fault', role: 'alert' });
   const save = async (/** @type {Event} */ event) => {
@@ -79,7 +79,8 @@ export function drawEditor(place, key, current, signal) {
       return;
     }
 
-    const isMeantAsJson = seen?.value.length ? typeOf(seen.value) === 'JSON' : JSON_START.test(field.value);
+    const old = seen?.value ?? new Uint8Array();
+    const isMeantAsJson = typeOf(old) === 'JSON' || JSON_START.test(toText(old) ?? '') || JSON_START.test(field.value);
     if (isMeantAsJson && !(await acceptsAsJson(field, toText(value) ?? '', toValue !== fromHex))) {
       return;
     }
@@ -106,7 +107,7 @@ export function drawEditor(place, key, current, signal) {
         h('button', { class: 'main' }, 'Save'),
         h('button', { type: 'button', onclick: close }, 'Cancel'),
         parseJson(text) instanceof Object &&
-          h('button', { type: 'button', onclick: () => (field.value = formatJson(field.value)) }, 'Format'),
+          h('button', { type: 'button', onclick: () => ((field.value = formatJson(field.value)), keep()) }, 'Format'),
       ),
     ),
   );
@@ -185,13 +186,16 @@ async function write(key, seen, value) {
   return overwrites ? write(key, now, value) : overwrites === false;
 }
 
+/** @param {Uint8Array} key Returns the parameters of its page, which keeps the separator of the current one. */
+export const keyParameters = (key) => ({ key: toParameter(key), separator: here().parameters.get('separator') });
+
 /**
  * Shows a key as it is now.
  *
  * @param {Uint8Array} key
  */
 export function reopen(key) {
-  const target = link('key', { key: toParameter(key) });
+  const target = link('key', keyParameters(key));
   if (location.hash === target) {
     redraw();
   } else {

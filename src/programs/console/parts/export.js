@@ -2,7 +2,7 @@ import { backend } from './api.js';
 import { counted, show, toBase64 } from './bytes.js';
 import { told } from './command.js';
 import { fill, save } from './dom.js';
-import { actionButton, notify } from './notice.js';
+import { actionButton, confirm, filterWarning, notify } from './notice.js';
 
 /**
  * Saves the keys with a prefix as `etcdctl export` does, and only if all have arrived.
@@ -10,9 +10,14 @@ import { actionButton, notify } from './notice.js';
  * @param {string} title
  * @param {Uint8Array} prefix
  * @param {AbortSignal} signal
+ * @param {string} [filter] That of the page, which an export does not apply.
  */
-export function exportButton(title, prefix, signal) {
+export function exportButton(title, prefix, signal, filter) {
   const download = async () => {
+    if (filter && !(await confirm('Export without the filter?', 'Export', filterWarning(filter)))) {
+      return;
+    }
+
     /** @type {Blob[]} The browser keeps them on disk if they are many. */
     const pieces = [];
     const onProgress = (/** @type {{ text: string, count: number }} */ { text, count }) => {

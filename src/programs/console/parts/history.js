@@ -11,6 +11,7 @@ import { watch } from './watch.js';
  *
  * @typedef {object} History
  * @property {Change[]} changes In order.
+ * @property {number} current The revision of the key's present value; Infinity if it does not exist.
  * @property {number} compacted The revision before which everything is forgotten; 0 if nothing is.
  * @property {string} fault Why changes may be missing; empty if these are all.
  */
@@ -34,13 +35,13 @@ export async function history(key, signal) {
     const old = compacted ? await range(key, { revision: compacted, signal }).catch(unlessCompacted) : null;
     const changes = (old?.pairs ?? []).map((pair) => ({ ...toChange(pair), readable: compacted }));
     if (old && (changes[0]?.revision === newest || compacted >= last)) {
-      return { changes, compacted, fault: '' };
+      return { changes, current: newest, compacted, fault: '' };
     }
 
     const add = (/** @type {import('./api.js').KeyValue} */ pair) => changes.push(toChange(pair));
     const end = await readChanges({ key }, compacted + 1, Math.min(newest, last), add, signal);
     if (!end.compacted || attempt === ATTEMPTS) {
-      return { changes, compacted, fault: end.compacted ? 'the cluster compacts all the time' : end.fault };
+      return { changes, current: newest, compacted, fault: end.compacted ? 'the cluster compacts all the time' : end.fault };
     }
 
     compacted = end.compacted;

@@ -18,13 +18,41 @@ export function parseJson(text) {
 /** @param {any} value Whether it is such a number. */
 export const isRawNumber = (value) => /** @type {any} */ (JSON).isRawJSON?.(value) ?? false;
 
+/** A string, an empty object or array, a punctuation mark, or any other value. */
+const TOKEN = /"[^"\\]*(?:\\.[^"\\]*)*"|\{\s*\}|\[\s*\]|[{}[\],:]|[^\s{}[\],:]+/g;
+
 /**
+ * Changes only the white space between tokens, so the order of names, duplicates, escapes and numbers stay as they are.
+ *
  * @param {string} text
  * @returns {string} With a line for each member; what is no JSON as it is.
  */
 export function formatJson(text) {
-  const value = parseJson(text);
-  return value === undefined ? text : JSON.stringify(value, null, 2);
+  if (parseJson(text) === undefined) {
+    return text;
+  }
+
+  let depth = 0;
+  const newLine = () => `\n${'  '.repeat(depth)}`;
+  const format = (/** @type {string} */ token) => {
+    switch (token) {
+      case '{':
+      case '[':
+        depth++;
+        return token + newLine();
+      case '}':
+      case ']':
+        depth--;
+        return newLine() + token;
+      case ',':
+        return token + newLine();
+      case ':':
+        return ': ';
+      default:
+        return token.startsWith('"') ? token : token.replace(/\s/g, '');
+    }
+  };
+  return Array.from(text.matchAll(TOKEN), ([token]) => format(token)).join('');
 }
 
 const BLANKS = /[ \t\n\r]*/y;

@@ -134,6 +134,10 @@ export const inform = (title, ...content) =>
     h('div', { class: 'buttons' }, h('button', { autofocus: true, onclick: () => close(null) }, 'Close')),
   ]);
 
+/** @type {(filter?: string) => HTMLElement | null} For an action on a whole prefix, whose list the user has filtered. */
+export const filterWarning = (filter) =>
+  filter ? h('p', { class: 'fault' }, `These are all keys here, not only those that have “${filter}”.`) : null;
+
 /**
  * Asks before something that cannot be undone.
  *

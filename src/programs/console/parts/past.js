@@ -1,16 +1,19 @@
 import { range, writeIfUnchanged } from './api.js';
-import { toBase64, toParameter } from './bytes.js';
+import { compare as compareBytes, toBase64 } from './bytes.js';
 import { tell, toldPut } from './command.js';
 import { diffView } from './diff.js';
 import { fill, h, whenSeen } from './dom.js';
-import { reopen } from './editor.js';
+import { keyParameters, reopen } from './editor.js';
 import { history } from './history.js';
 import { isReadOnly } from './mode.js';
 import { confirm, notify } from './notice.js';
 import { here, link } from './route.js';
 import { timeOf } from './times.js';
 
-/** @typedef {import('./history.js').Change} Change */
+/**
+ * @typedef {import('./history.js').Change} Change
+ * @typedef {Omit<Change, 'preview'>} Revision
+ */
 
 /** Changes that are drawn at a time. */
 const PIECE = 100;
@@ -20,13 +23,12 @@ const PIECE = 100;
  *
  * @param {HTMLElement} place
  * @param {Uint8Array} key
- * @param {import('./api.js').KeyValue | null} now
  * @param {import('./times.js').Mark[] | null} known
  * @param {AbortSignal} signal
  */
-export async function drawPast(place, key, now, known, signal) {
+export async function drawPast(place, key, known, signal) {
   fill(place, h('h2', {}, 'History'), h('p', {}, 'Reading…'));
-  const { changes, compacted, fault } = await history(key, signal);
+  const { changes, current, compacted, fault } = await history(key, signal);
   if (signal.aborted) {
     return;
   }
@@ -62,7 +64,7 @@ export async function drawPast(place, key, now, known, signal) {
     list.append(
       ...rows
         .splice(0, PIECE)
-        .map((change) => row(key, change, now, timeOf(known, change.revision), chosen.includes(change.revision), choose)),
+        .map((change) => row(key, change, current, timeOf(known, change.revision), chosen.includes(change.revision), choose)),
     );
   more();
   fill(
@@ -83,12 +85,12 @@ export async function drawPast(place, key, now, known, signal) {
 /**
  * @param {Uint8Array} key
  * @param {Change} change
- * @param {import('./api.js').KeyValue | null} now
+ * @param {number} current The revision of the present value, which needs no restoring.
  * @param {string} time
  * @param {boolean} isChosen
  * @param {(revision: number, isChosen: boolean) => void} choose
  */
-function row(key, change, now, time, isChosen, choose) {
+function row(key, change, current, time, isChosen, choose) {
   const { revision, readable, version } = change;
   const box = h('input', {
     type: 'checkbox',
@@ -101,17 +103,17 @@ function row(key, change, now, time, isChosen, choose) {
     'li',
     {},
     box,
-    version ? h('a', { href: link('key', { key: toParameter(key), revision: readable }) }, title) : title,
+    version ? h('a', { href: link('key', { ...keyParameters(key), revision: readable }) }, title) : title,
     time !== '' && h('span', { class: 'about' }, time),
     h('span', { class: version ? 'about' : 'bad' }, version ? `version ${version}` : 'deleted'),
     h('bdi', { class: 'preview' }, change.preview),
-    version > 0 && revision !== now?.modified && !isReadOnly && h('button', { onclick: () => restore(key, change) }, 'Restore'),
+    version > 0 && revision !== current && !isReadOnly && h('button', { onclick: () => restore(key, change) }, 'Restore'),
   );
 }
 
 /**
  * @param {Uint8Array} key
- * @param {Change} change
+ * @param {Revision} change
  * @returns {Promise<Uint8Array | undefined>} Undefined for a deletion.
  */
 async function valueOf(key, { readable, version }) {
@@ -123,10 +125,15 @@ async function valueOf(key, { readable, version }) {
  * Writes an old value again, over what is there now.
  *
  * @param {Uint8Array} key
- * @param {Change} change
+ * @param {Revision} change
  */
-async function restore(key, change) {
+export async function restore(key, change) {
   const [{ pairs }, value = new Uint8Array()] = await Promise.all([range(key), valueOf(key, change)]);
+  if (pairs[0] && compareBytes(pairs[0].value, value) === 0) {
+    notify(`The key has the value of revision ${change.revision} already. Nothing was written.`);
+    return;
+  }
+
   const isSure = await confirm(
     `Write the value of revision ${change.revision} again?`,
     'Restore',

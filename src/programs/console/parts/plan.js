@@ -1,8 +1,9 @@
 import { backend, range } from './api.js';
 import { counted, fromBase64, show, toBase64, toHexId, toParameter } from './bytes.js';
 import { diffView } from './diff.js';
-import { fill, h, whenSeen } from './dom.js';
+import { choice, fill, h, whenSeen } from './dom.js';
 import { faultView } from './fault.js';
+import { durationField } from './form.js';
 import { isReadOnly } from './mode.js';
 import { confirm, notify, whileUnfinished } from './notice.js';
 import { glance } from './previews.js';
@@ -13,15 +14,16 @@ import { link } from './route.js';
  * between. Bytes are base64.
  *
  * @typedef {{ value: string, lease: string, created: string, modified: string }} Pair
- * @typedef {{ key: string, action: string, reason: string, now?: Pair, then?: Pair }} Step A skipped step has a reason.
+ * @typedef {{ key: string, action: string, reason: string, now?: Pair, then?: Pair, source?: string }} Step A skipped step has a
+ *   reason, and that of a copy or a rename has the name of its source.
  * @typedef {{ after: number, written: number, skipped: Step[] }} Outcome With the revision after the writes.
- * @typedef {{ steps: Step[], obstacles: string[] }} Plan
+ * @typedef {{ steps: Step[], notes: string[], obstacles: string[] }} Plan
  *
  * @typedef {object} Job
  * @property {string} title
  * @property {string} action The text of the button that writes the plan.
  * @property {Uint8Array} prefix
- * @property {string[]} notes They are shown above the plan.
+ * @property {string | false} [hint] It is shown above the plan.
  * @property {string} whenEmpty
  * @property {string} afterFailure
  * @property {() => Promise<unknown>} [check] Fails if a key has changed, which then stops the plan instead of being skipped.
@@ -30,7 +32,7 @@ import { link } from './route.js';
  */
 
 /** Stands for a lease that is granted only when the plan is written. */
-export const NEW_LEASE = 'new';
+const NEW_LEASE = 'new';
 
 const MOST_STEPS = 100_000;
 const MOST_BYTES = 100e6;
@@ -44,28 +46,26 @@ const BATCH_BYTES = 500e3;
  * @param {Job} job
  * @param {AbortSignal} signal
  */
-export function planView({ steps, obstacles }, job, signal) {
+export function planView({ steps, notes, obstacles }, job, signal) {
   const writes = steps.filter((step) => step.action !== 'skip');
   const count = (/** @type {string} */ kind) => `${steps.filter((step) => step.action === kind).length} to ${kind}`;
   const counts = `Keys: ${['create', 'update', 'delete', 'skip'].map(count).join(', ')}.`;
-  const leased = writes.filter((step) => leaseText(step)).length;
-  const leases = leased > 0 && `Keys with a lease: ${leased}. They may be locks or registrations of running programs.`;
   const onclick = async () => {
     const promise = job.check
       ? 'If somebody has changed one of these keys since this plan, nothing is written.'
       : 'A key that somebody has changed since this plan is skipped.';
-    if (await confirm(`${job.title}?`, job.action, ...[counts, leases, promise].map((text) => h('p', {}, text)))) {
+    if (await confirm(`${job.title}?`, job.action, ...[counts, ...notes, promise].map((text) => h('p', {}, text)))) {
       job.onWriting?.(true);
-      drawSteps(list, await whileUnfinished(write(writes, job, state, signal)), signal);
+      drawSteps(list, await whileUnfinished(write(steps, job, state, signal)), signal);
       job.onWriting?.(false);
     }
   };
   const state = h(
     'div',
     { role: 'status' },
-    job.notes.map((text) => h('p', { class: 'hint' }, text)),
+    job.hint && h('p', { class: 'hint' }, job.hint),
     h('p', {}, steps.length ? counts : job.whenEmpty),
-    leases && h('p', {}, leases),
+    notes.map((text) => h('p', {}, text)),
     obstacles.map((text) => h('p', { class: 'lines' }, text)),
     writes.length > 0 && !obstacles.length && !isReadOnly && h('p', {}, h('button', { class: 'danger', onclick }, job.action)),
   );
@@ -77,13 +77,15 @@ export function planView({ steps, obstacles }, job, signal) {
 /**
  * The work goes on if the user leaves the page. Its progress and its outcome then move into a notice.
  *
- * @param {Step[]} writes
+ * @param {Step[]} steps
  * @param {Job} job
  * @param {HTMLElement} state Shows the progress and the outcome.
  * @param {AbortSignal} left
- * @returns {Promise<Step[]>} The steps that were skipped.
+ * @returns {Promise<Step[]>} The steps that were skipped while writing, and then those that the plan has skipped.
  */
-async function write(writes, { title, action, prefix, afterFailure, check, grantLease }, state, left) {
+async function write(steps, { title, action, prefix, afterFailure, check, grantLease }, state, left) {
+  const writes = steps.filter((step) => step.action !== 'skip');
+  const leftOut = steps.filter((step) => step.action === 'skip');
   const progress = h('p', {}, 'Writing…');
   fill(state, progress);
   const detach = () => notify(h('div', {}, h('strong', {}, title), state), 'running');
@@ -117,8 +119,9 @@ async function write(writes, { title, action, prefix, afterFailure, check, grant
       await backend('undo/write', { prefix: toBase64(prefix), steps: batch, isStrict: Boolean(check) }, { onProgress });
     }
 
-    const exceptions = left.aborted ? `${counted(skipped.length, 'key')} that had to be skipped.` : 'these keys:';
-    state.append(h('p', {}, skipped.length ? `Done, except for ${exceptions}` : 'Done.'));
+    const count = skipped.length + leftOut.length;
+    const exceptions = left.aborted ? `${counted(count, 'key')} that had to be skipped.` : 'these keys:';
+    state.append(h('p', {}, count ? `Done, except for ${exceptions}` : 'Done.'));
   } catch (error) {
     state.append(faultView(/** @type {Error} */ (error)), h('p', {}, afterFailure));
     if (!written) {
@@ -135,7 +138,7 @@ async function write(writes, { title, action, prefix, afterFailure, check, grant
     detach();
   }
 
-  return skipped;
+  return [...skipped, ...leftOut];
 }
 
 const sizeOf = (/** @type {Step} */ { key, now, then }) =>
@@ -187,6 +190,33 @@ function batchesOf(steps) {
   return batches;
 }
 
+/** The field for --leased-keys. */
+export function leasedKeysField() {
+  const policy = choice({ skip: 'skip', permanent: 'make permanent', ttl: 'give a time to live' }, 'skip');
+  const ttl = durationField();
+  policy.oninput = () => (ttl.element.hidden = ttl.element.disabled = policy.value !== 'ttl');
+  ttl.element.hidden = ttl.element.disabled = true;
+  return {
+    elements: [h('label', {}, 'Leased keys', policy), ttl.element],
+    /** The value of the flag. */
+    read: () => (policy.value === 'ttl' ? `${ttl.seconds()}s` : policy.value),
+  };
+}
+
+/**
+ * Gives the keys of an import or a copy the lease that they get in place of their own.
+ *
+ * @param {Step[]} steps
+ * @param {string} leasedKeys The value of --leased-keys.
+ */
+export function replaceLeases(steps, leasedKeys) {
+  for (const { then } of steps) {
+    if (then && then.lease !== '0') {
+      then.lease = ['skip', 'permanent'].includes(leasedKeys) ? '0' : NEW_LEASE;
+    }
+  }
+}
+
 /** @param {Step} step */
 function leaseText({ now, then }) {
   const nameOf = (/** @type {string} */ id) => ({ 0: 'no lease', [NEW_LEASE]: 'a new lease' })[id] ?? `lease ${toHexId(id)}`;
@@ -201,24 +231,27 @@ function leaseText({ now, then }) {
  */
 function drawSteps(place, steps, signal) {
   const [list, end] = [h('ol', { class: 'events' }), h('div')];
-  const more = () => list.append(...steps.slice(list.children.length, list.children.length + 200).map(row));
+  const more = () => list.append(...steps.slice(list.children.length, list.children.length + 200).map(stepView));
   more();
   fill(place, list, end);
   whenSeen(end, more, signal);
 }
 
 /** @param {Step} step */
-function row(step) {
-  const { action, reason, now, then } = step;
+export function stepView(step) {
+  const { action, reason, now, then, source } = step;
   const key = fromBase64(step.key);
   const values = [now, then].flatMap((pair) => (pair ? [fromBase64(pair.value)] : []));
   const compare = () => button.replaceWith(diffView(values[0], values[1]));
   const button = h('button', { class: 'plain', onclick: compare }, 'Compare');
+  const name = h('bdi', {}, show(key));
   return h(
     'li',
-    { class: action === 'delete' && 'deleted' },
+    { class: (action === 'delete' || (action === 'update' && Boolean(source))) && 'deleted' },
     h('span', { class: 'kind' }, action),
-    h('a', { href: link('key', { key: toParameter(key) }) }, h('bdi', {}, show(key))),
+    source
+      ? h('span', {}, h('bdi', {}, show(fromBase64(source))), ' → ', name)
+      : h('a', { href: link('key', { key: toParameter(key) }) }, name),
     h('bdi', { class: 'preview' }, reason || values.flatMap((value, index) => [index > 0 && ' → ', glance(key, value, 60)])),
     h('span', { class: 'about' }, leaseText(step)),
     values.length === 2 && button,

@@ -1,10 +1,10 @@
 import { backend } from './api.js';
-import { counted, fromBase64, show, toBase64, toParameter } from './bytes.js';
+import { counted, show, toBase64, toParameter } from './bytes.js';
 import { commandOf, toldChange } from './command.js';
 import { fill, h } from './dom.js';
 import { askForm, keyField } from './form.js';
-import { ask, inform, notify, whileUnfinished } from './notice.js';
-import { glance } from './previews.js';
+import { ask, filterWarning, inform, notify, whileUnfinished } from './notice.js';
+import { leasedKeysField, replaceLeases, stepView } from './plan.js';
 import { go, redraw } from './route.js';
 
 /**
@@ -12,9 +12,9 @@ import { go, redraw } from './route.js';
  * code of `etcdctl copy` and `etcdctl rename`.
  *
  * @typedef {{ isFolder: boolean, separator: string, filter?: string }} Place The page that has the button.
- * @typedef {{ from: Uint8Array, to: Uint8Array, isFolder: boolean, isRename: boolean, separator: string }} Move
- * @typedef {{ action: string, source: string, key: string, preview: string | Node }} Step Its keys are base64.
- * @typedef {{ revision: number, digest: string, count: number, overwritten: number, isAtOnce: boolean }} Totals
+ * @typedef {{ from: Uint8Array, to: Uint8Array, isFolder: boolean, isRename: boolean, separator: string, leasedKeys: string }} Move
+ * @typedef {import('./plan.js').Step} Step
+ * @typedef {{ revision: number, digest: string, count: number, skipped: number, overwritten: number, isAtOnce: boolean }} Totals
  * @typedef {Move & Totals & { steps: Step[], notes: string[], transactions: string }} Plan With only its first steps.
  * @typedef {{ copied: number, deleted: number }} Progress
  */
@@ -37,12 +37,13 @@ export const moveButtons = (from, place) => [
 const verbOf = ({ isRename }) => (isRename ? 'Rename' : 'Copy');
 
 /** @param {Move} move */
-const toRequest = ({ from, to, isFolder, isRename, separator }) => ({
+const toRequest = ({ from, to, isFolder, isRename, separator, leasedKeys }) => ({
   from: toBase64(from),
   to: toBase64(to),
   isFolder,
   isRename,
   separator,
+  leasedKeys,
 });
 
 /** @param {Error} error */
@@ -57,15 +58,23 @@ async function move(from, isRename, { isFolder, separator, filter }) {
   const name = keyField(isFolder ? 'New prefix' : 'New key', from);
   const state = h('p', { role: 'status' });
   const title = `${verbOf({ isRename })} ${isFolder ? 'the keys that begin with ' : ''}${show(from)}`;
-  const warning = filter && h('p', { class: 'fault' }, `These are all keys here, not only those that have “${filter}”.`);
-  const plan = await askForm(title, [warning, name.element, state], { action: 'Show the plan' }, (closed) => {
+  const leases = leasedKeysField();
+  const fields = [filterWarning(filter), name.element, ...(isRename ? [] : leases.elements), state];
+  const plan = await askForm(title, fields, { action: 'Show the plan' }, (closed) => {
     fill(state, 'Reading…');
-    return readPlan({ from, to: name.read(), isFolder, isRename, separator }, closed).finally(() => fill(state));
+    const request = { from, to: name.read(), isFolder, isRename, separator, leasedKeys: leases.read() };
+    return readPlan(request, closed).finally(() => fill(state));
   });
   if (plan && (await carryOut(plan))) {
-    const flags = isFolder ? ['--prefix', ...(separator === '/' ? [] : [`--separator=${separator}`])] : [];
+    const flags = [
+      isFolder && '--prefix',
+      isFolder && separator !== '/' && `--separator=${separator}`,
+      isRename && plan.overwritten > 0 && '--overwrite',
+      plan.leasedKeys !== 'skip' && `--leased-keys=${plan.leasedKeys}`,
+    ].filter((flag) => flag !== false);
     toldChange(commandOf([verbOf(plan).toLowerCase(), ...flags, from, plan.to]));
-    notify(`${isRename ? 'Renamed' : 'Copied'} ${counted(plan.count, 'key')}.`);
+    const skipped = plan.skipped ? ` Skipped ${counted(plan.skipped, 'key')} for a lease.` : '';
+    notify(`${isRename ? 'Renamed' : 'Copied'} ${counted(plan.count, 'key')}.${skipped}`);
     go(isFolder ? 'keys' : 'key', {
       [isFolder ? 'prefix' : 'key']: toParameter(plan.to),
       separator: separator !== '/' && separator,
@@ -77,8 +86,7 @@ async function move(from, isRename, { isFolder, separator, filter }) {
 async function readPlan(move, signal) {
   /** @type {Step[]} */
   let steps = [];
-  const onProgress = (/** @type {Step & { now?: { value: string } }} */ { now, ...step }) =>
-    steps.push({ ...step, preview: now ? glance(fromBase64(step.key), fromBase64(now.value), 60) : '' });
+  const onProgress = (/** @type {Step} */ step) => steps.push(step);
   const { obstacles, ...totals } = await backend('move/plan', toRequest(move), {
     signal,
     onProgress,
@@ -88,13 +96,18 @@ async function readPlan(move, signal) {
     throw new Error(obstacles.join(' '));
   }
 
-  const ordered = ['overwrite', 'create', 'keep'].flatMap((kind) => steps.filter(({ action }) => action === kind));
+  if (!move.isRename) {
+    replaceLeases(steps, move.leasedKeys);
+  }
+
+  const ordered = ['update', 'skip', 'create', 'keep'].flatMap((kind) => steps.filter(({ action }) => action === kind));
   return { ...move, ...totals, steps: ordered.slice(0, SHOWN_STEPS) };
 }
 
 /** @param {Plan} plan */
 function confirmPlan(plan) {
   const { steps, count, overwritten } = plan;
+  const hidden = count + plan.skipped - steps.length;
   const consent = h('input', { type: 'checkbox' });
   const notes = [...plan.notes, plan.transactions, 'If one of these keys has changed when you confirm, nothing is written.'];
   return ask(`${verbOf(plan)} ${counted(count, 'key')}?`, (/** @type {(result: boolean | null) => void} */ close) => {
@@ -103,23 +116,13 @@ function confirmPlan(plan) {
     consent.onchange = () => (button.disabled = !consent.checked);
     return [
       h('ol', { class: 'events plan', tabindex: 0 }, steps.map(stepView)),
-      count > steps.length && h('p', {}, `and ${counted(count - steps.length, 'further key')}`),
+      hidden > 0 && h('p', {}, `and ${counted(hidden, 'further key')}`),
       ...notes.map((text) => h('p', {}, text)),
       overwritten > 0 && h('label', { class: 'check consent' }, consent, `Overwrite ${counted(overwritten, 'existing key')}`),
       h('div', { class: 'buttons' }, h('button', { autofocus: true, onclick: () => close(null) }, 'Cancel'), button),
     ];
   });
 }
-
-/** @param {Step} step */
-const stepView = ({ source, key, action, preview }) =>
-  h(
-    'li',
-    { class: action === 'overwrite' && 'deleted' },
-    h('span', { class: 'kind' }, action === 'keep' ? 'is there' : action),
-    h('span', {}, h('bdi', {}, show(fromBase64(source))), ' → ', h('bdi', {}, show(fromBase64(key)))),
-    preview && h('bdi', { class: 'preview' }, 'now: ', preview),
-  );
 
 /**
  * Asks, and writes a plan behind a dialog that shows the progress. Closing that dialog stops the work.
@@ -133,7 +136,8 @@ async function carryOut(plan) {
   }
 
   const stop = new AbortController();
-  const request = { ...toRequest(plan), revision: plan.revision, digest: plan.digest, isAtOnce: plan.isAtOnce };
+  const { revision, digest, isAtOnce } = plan;
+  const request = { ...toRequest(plan), revision, digest, isAtOnce, overwrites: plan.overwritten > 0 };
   let earlier = { copied: 0, deleted: 0 };
   let done = earlier;
   const counts = () => `Copied: ${counted(done.copied, 'key')}. Deleted: ${done.deleted.toLocaleString('en')}.`;
@@ -184,6 +188,7 @@ async function carryOut(plan) {
       h('p', { class: 'fault' }, cause),
       h('p', {}, counts(), !isExact && ' More may have been written.'),
       h('p', {}, `No key is lost. To finish, ${verbOf(plan).toLowerCase()} ${show(plan.from)} to ${show(plan.to)} again.`),
+      h('p', {}, 'If that plan overwrites a key, compare first: the value under the new name may be the newer one.'),
     );
   }
 

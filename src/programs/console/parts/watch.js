@@ -1,4 +1,4 @@
-import { ApiError, errorOf, host, session, UNAVAILABLE, withLogin } from './api.js';
+import { ApiError, errorOf, host, PERMISSION_DENIED, range, session, UNAVAILABLE, withLogin } from './api.js';
 import { toBase64 } from './bytes.js';
 import { nextClick } from './dom.js';
 
@@ -9,6 +9,42 @@ const RECONNECT_MS = 1000;
 /** A member says that a watch has delivered all past changes only if it is asked, and ignores a request that comes too early. */
 const ASK_AGAIN_MS = 250;
 const GIVE_UP_MS = 30_000;
+
+/** A frozen member keeps its connections open, and so does one without a leader. A read at this interval reveals both. */
+const PROBE_MS = 5000;
+const PROBE_LIMIT_MS = 10_000;
+
+const RESOURCE_EXHAUSTED = 8;
+
+/**
+ * Finds out whether the member serves reads. A refusal of this user proves that too.
+ *
+ * @param {Uint8Array} key
+ * @param {AbortSignal} signal
+ * @returns {Promise<ApiError | null>} Why it does not.
+ */
+async function probe(key, signal) {
+  const limit = new AbortController();
+  const timer = setTimeout(() => limit.abort(new ApiError('the member does not answer', UNAVAILABLE)), PROBE_LIMIT_MS);
+  return range(key, { countOnly: true, signal: AbortSignal.any([signal, limit.signal]) })
+    .then(
+      () => null,
+      (error) => ([PERMISSION_DENIED, RESOURCE_EXHAUSTED].includes(error.code) ? null : error),
+    )
+    .finally(() => clearTimeout(timer));
+}
+
+/**
+ * Browsers do not tell why a handshake has failed. Only if other requests succeed is its origin likely to be the cause.
+ *
+ * @param {Uint8Array} key
+ * @param {AbortSignal} signal
+ */
+async function explainRefusal(key, signal) {
+  const origin = `${location.protocol}//${location.hostname}:${location.port || (location.protocol === 'https:' ? 443 : 80)}`;
+  const advice = `no connection (behind a proxy that changes the Host header, the member needs --cors=${origin})`;
+  return (await probe(key, signal)) ?? new ApiError(advice, UNAVAILABLE);
+}
 
 /**
  * Runs one watch over a WebSocket. It fails with the reason if the member or the connection ends it.
@@ -28,17 +64,14 @@ export function watch({ key, end }, from, onResponse, { signal, isOfPast }) {
     // A script cannot set the headers of a WebSocket, so the token is sent as a subprotocol.
     const socket = new WebSocket(`${host.replace(/^http/, 'ws')}/v3/watch`, session.token ? ['Bearer', session.token] : []);
     const ended = new AbortController();
-    let [asking, heard, isRunning] = [0, performance.now(), false];
+    let [asking, heard, isOpen, isRunning] = [0, performance.now(), false, false];
     return new Promise((resolve, reject) => {
-      // Browsers do not tell why a handshake has failed.
-      const origin = `${location.protocol}//${location.hostname}:${location.port || (location.protocol === 'https:' ? 443 : 80)}`;
-      let reason = `no connection (behind a proxy that changes the Host header, the member needs --cors=${origin})`;
       const ask = () =>
         performance.now() - heard > GIVE_UP_MS
           ? reject(new ApiError('the member does not say whether these are all changes', UNAVAILABLE))
           : socket.send(JSON.stringify({ progress_request: {} }));
       socket.onopen = () => {
-        reason = 'the connection ended';
+        isOpen = true;
         socket.send(JSON.stringify(request));
         asking = isOfPast ? setInterval(ask, ASK_AGAIN_MS) : 0;
       };
@@ -59,7 +92,8 @@ export function watch({ key, end }, from, onResponse, { signal, isOfPast }) {
           }
         }
       };
-      socket.onclose = () => reject(new ApiError(reason, UNAVAILABLE));
+      socket.onclose = async () =>
+        reject(isOpen || signal.aborted ? new ApiError('the connection ended', UNAVAILABLE) : await explainRefusal(key, signal));
       signal.addEventListener('abort', () => reject(signal.reason), { signal: ended.signal });
     }).finally(() => (ended.abort(), clearInterval(asking), socket.close()));
   });
@@ -73,21 +107,35 @@ export function watch({ key, end }, from, onResponse, { signal, isOfPast }) {
  * @param {object} listeners
  * @param {(events: any[]) => void} listeners.onEvents
  * @param {(revision: number) => void} listeners.onCompacted The changes up to that revision are missed.
- * @param {(state: string, refusal?: Error) => void} listeners.onState Empty while the watch runs.
+ * @param {(state: string, refusal?: Error) => void} listeners.onState Empty while the watch runs, and its member answers.
  * @param {AbortSignal} signal
  */
 export async function follow(keys, from, { onEvents, onCompacted, onState }, signal) {
+  let isRunning = false;
+  const keepProbing = async () => {
+    for (let error = null; !signal.aborted && !error?.isRefusedLogin;) {
+      await new Promise((resolve) => setTimeout(resolve, PROBE_MS));
+      if (isRunning && !document.hidden && !signal.aborted) {
+        error = await probe(keys.key, signal);
+        if (isRunning && !signal.aborted) {
+          onState(error && !error.isRefusedLogin ? `Changes may not arrive: ${error.message}` : '');
+        }
+      }
+    }
+  };
+  void keepProbing();
   const onResponse = (/** @type {{ events?: any[] }} */ { events }) => {
     if (events) {
       from = Number(events.at(-1).kv.mod_revision) + 1;
       onEvents(events);
     }
 
+    isRunning = true;
     onState('');
   };
   while (!signal.aborted) {
     try {
-      const compacted = await watch(keys, from, onResponse, { signal });
+      const compacted = await watch(keys, from, onResponse, { signal }).finally(() => (isRunning = false));
       from = compacted + 1;
       onCompacted(compacted);
     } catch (reason) {

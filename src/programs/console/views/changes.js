@@ -11,13 +11,21 @@ import { clock, marks, timeOf } from '../parts/times.js';
 const RECENT = 10_000;
 const MOST = 500;
 
+/** @type {Record<string, number>} The units of an age, in seconds. */
+const UNITS = { ms: 0.001, s: 1, m: 60, h: 3600, d: 86400 };
+const AGE_PART = /(\d+(?:\.\d+)?)(ms|[smhd])/g;
+
 /** @type {import('../main.js').View} */
 export async function view(page, parameters, signal) {
   const given = Object.fromEntries(parameters);
+  for (const name of ['since', 'until']) {
+    given[name] = (given[name] ?? '').trim();
+  }
+
   const prefix = fromParameter(given.prefix ?? '');
   const fields = [
     ['prefix', 'Prefix', 'all'],
-    ['since', 'Since', 'revision, or 14:30'],
+    ['since', 'Since', 'revision, 10m or 14:30'],
     ['until', 'Until', 'now'],
   ].map(([name, label, placeholder]) => h('label', {}, label, h('input', { name, placeholder, value: given[name] ?? '' })));
   const submit = (/** @type {Event} */ event) => {
@@ -26,7 +34,7 @@ export async function view(page, parameters, signal) {
   };
   const form = h('form', { class: 'controls', onsubmit: submit }, fields, h('button', {}, 'Show'));
   fill(page, h('div', { class: 'head' }, h('h1', {}, 'Changes')), form);
-  const hasTime = /\D/.test(`${given.since ?? ''}${given.until ?? ''}`);
+  const hasTime = /\D/.test(given.since + given.until);
   const times = hasTime ? marks(signal) : optional('the times of revisions', marks(signal));
   const [known, head] = await Promise.all([times, range(prefix, { countOnly: true, signal })]);
   const last = Math.min(revisionOf(given.until, known, true) ?? Infinity, head.revision);
@@ -96,7 +104,7 @@ export async function view(page, parameters, signal) {
 /**
  * A member notes its revision every five seconds, so a time includes the changes of some seconds more.
  *
- * @param {string | undefined} text A revision, a time of today, or a date with a time.
+ * @param {string} text A revision, an age, a time of today, or a date with a time.
  * @param {import('../parts/times.js').Mark[] | null} known
  * @param {boolean} isEnd
  * @returns {number | null} 0 for a beginning that is earlier than the member's times.
@@ -106,13 +114,7 @@ function revisionOf(text, known, isEnd) {
     return text ? Number(text) : null;
   }
 
-  // Browsers take 01.12.2026 for January 12.
-  const [, first, second] = (/(?:^|\s)(\d\d?)[./-] ?(\d\d?)(?![\d:])/.exec(text) ?? []).map(Number);
-  if (first <= 12 && second <= 12 && first !== second) {
-    throw new Error(`“${text}” is ambiguous: write the date as year-month-day.`);
-  }
-
-  const seconds = Date.parse(/^\d\d?:/.test(text) ? `${new Date().toDateString()} ${text}` : text) / 1000;
+  const seconds = secondsOf(text);
   if (!known || Number.isNaN(seconds)) {
     throw new Error(known ? `“${text}” is neither a revision nor a time.` : 'This member records no times: give a revision.');
   }
@@ -123,4 +125,28 @@ function revisionOf(text, known, isEnd) {
   }
 
   return mark ? mark[1] + (isEnd ? 0 : 1) : 0;
+}
+
+/**
+ * @param {string} text An age such as 10m or -1h30m, a time of today, or a date with a time.
+ * @returns {number} Seconds since 1970; NaN if it is none of these.
+ */
+function secondsOf(text) {
+  if (text !== '-' && ['', '-'].includes(text.replace(AGE_PART, '')) && !text.includes('-', 1)) {
+    return [...text.matchAll(AGE_PART)].reduce((time, [, count, unit]) => time - Number(count) * UNITS[unit], Date.now() / 1000);
+  }
+
+  // Browsers take 01.12.2026 for January 12.
+  const [, first, second] = (/(?:^|\s)(\d\d?)[./-] ?(\d\d?)(?![\d:])/.exec(text) ?? []).map(Number);
+  if (first <= 12 && second <= 12 && first !== second) {
+    throw new Error(`“${text}” is ambiguous: write the date as year-month-day.`);
+  }
+
+  if (/^\d\d?:/.test(text)) {
+    return Date.parse(`${new Date().toDateString()} ${text}`) / 1000;
+  }
+
+  // Browsers also take almost any text with a number for a year or a month, so a date must have three parts, and a full year.
+  const isDate = /\b\d{4}\b/.test(text) && (text.match(/\w+/g) ?? []).length >= 3;
+  return isDate ? Date.parse(text) / 1000 : NaN;
 }

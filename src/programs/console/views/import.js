@@ -1,18 +1,17 @@
 import { backend, call, session } from '../parts/api.js';
 import { counted, fromBase64, fromParameter, show, size, toBase64, toBytes, toParameter } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
-import { choice, fill, h } from '../parts/dom.js';
+import { fill, h } from '../parts/dom.js';
 import { faultView } from '../parts/fault.js';
 import { startsWith } from '../parts/folders.js';
-import { durationField } from '../parts/form.js';
 import { isReadOnly } from '../parts/mode.js';
-import { NEW_LEASE, planView, readPlan } from '../parts/plan.js';
+import { leasedKeysField, planView, readPlan, replaceLeases } from '../parts/plan.js';
 import { link } from '../parts/route.js';
 
 /**
  * The host reads the file and plans with the code of `etcdctl import`. Its messages name flags, so the labels do too.
  *
- * @typedef {{ file: File, prefix: Uint8Array, destination: Uint8Array, deletes: boolean, leases: string, ttl: number }} Options
+ * @typedef {{ file: File, prefix: Uint8Array, destination: Uint8Array, deletes: boolean, leasedKeys: string }} Options
  */
 
 /** @type {import('../main.js').View} */
@@ -26,8 +25,7 @@ export function view(page, parameters, signal) {
   const file = h('input', { type: 'file', required: true, onchange: () => form.requestSubmit() });
   const [prefix, destination] = [0, 1].map(() => h('input', { placeholder: 'as in the file', spellcheck: false }));
   const deletes = h('input', { type: 'checkbox' });
-  const leases = choice({ skip: 'skip', permanent: 'make permanent', ttl: 'give a time to live' }, 'skip');
-  const ttl = durationField();
+  const leases = leasedKeysField();
   const result = h('div');
   let planning = new AbortController();
 
@@ -35,7 +33,6 @@ export function view(page, parameters, signal) {
   const discard = () => {
     planning.abort();
     planning = new AbortController();
-    ttl.element.hidden = ttl.element.disabled = leases.value !== 'ttl';
     fill(result);
   };
   const onsubmit = async (/** @type {Event} */ event) => {
@@ -48,8 +45,7 @@ export function view(page, parameters, signal) {
       prefix: fromParameter(prefix.value),
       destination: fromParameter(destination.value),
       deletes: deletes.checked,
-      leases: leases.value,
-      ttl: ttl.seconds(),
+      leasedKeys: leases.read(),
     };
     const content = await plan(options, fields, current).then(
       ({ scope, element }) => [!destination.value && elsewhereHint(scope), element],
@@ -75,13 +71,11 @@ export function view(page, parameters, signal) {
     h('label', {}, 'File from Export', file),
     h('label', {}, 'Only keys under (--prefix)', prefix),
     h('label', {}, 'Put them under (--dest-prefix)', destination),
-    h('label', {}, 'Leased keys', leases),
-    ttl.element,
+    leases.elements,
     h('label', { class: 'check' }, deletes, 'Delete keys that the file lacks (--delete)'),
     h('button', {}, 'Show the plan'),
   );
   const form = h('form', { onsubmit, oninput: discard }, fields);
-  discard();
   fill(page, head, form, result);
 }
 
@@ -91,7 +85,7 @@ export function view(page, parameters, signal) {
  * @param {AbortSignal} signal
  */
 async function plan(options, fields, signal) {
-  const { file, prefix, destination, deletes, leases, ttl } = options;
+  const { file, prefix, destination, deletes, leasedKeys } = options;
   tellCommand(options);
   if (file.size > session.maxImportBytes) {
     const limit = size(session.maxImportBytes);
@@ -104,27 +98,21 @@ async function plan(options, fields, signal) {
     prefix: toBase64(prefix),
     destination: toBase64(destination),
     deletes,
-    writesLeasedKeys: leases !== 'skip',
+    leasedKeys,
   };
   const found = await readPlan('import/plan', request, signal);
-  for (const { then } of found.steps) {
-    if (then && then.lease !== '0') {
-      then.lease = leases === 'ttl' ? NEW_LEASE : '0';
-    }
-  }
-
+  replaceLeases(found.steps, leasedKeys);
   const scope = fromBase64(found.prefix);
   const title = `Import ${counted(found.count, 'key')}${scope.length ? ` under ${show(scope)}` : ''}`;
   const href = link('keys', { prefix: toParameter(scope) });
   const job = {
     title,
     action: 'Import',
-    check: () => backend('import/check', { ...request, revision: found.revision, missing: found.missing }),
+    check: () => backend('import/check', { ...request, revision: found.revision, digest: found.digest }),
     prefix: scope,
-    notes: found.notes,
     whenEmpty: 'The cluster has all of this already.',
     afterFailure: 'Show the plan again to see what is left, and to continue.',
-    grantLease: async () => (await call('/v3/lease/grant', { TTL: String(ttl) })).ID,
+    grantLease: async () => (await call('/v3/lease/grant', { TTL: String(parseInt(leasedKeys)) })).ID,
     onWriting: (/** @type {boolean} */ isWriting) => void (fields.disabled = isWriting),
   };
   return {
@@ -134,7 +122,7 @@ async function plan(options, fields, signal) {
 }
 
 /** @param {Options} options */
-function tellCommand({ file, prefix, destination, deletes, leases, ttl }) {
+function tellCommand({ file, prefix, destination, deletes, leasedKeys }) {
   const prefixes = [
     { flag: 'prefix', value: prefix },
     { flag: 'dest-prefix', value: destination },
@@ -144,6 +132,6 @@ function tellCommand({ file, prefix, destination, deletes, leases, ttl }) {
     toBytes(file.name),
     ...prefixes.filter(({ value }) => value.length),
     ...(deletes ? ['--delete'] : []),
-    ...(leases === 'skip' ? [] : [`--leased-keys=${leases === 'ttl' ? `${ttl}s` : leases}`]),
+    ...(leasedKeys === 'skip' ? [] : [`--leased-keys=${leasedKeys}`]),
   );
 }

@@ -3,14 +3,14 @@ import { fromParameter, show, toBase64, toBytes, toHexId, toParameter } from '..
 import { drawCalls } from '../parts/calls.js';
 import { commandOf, toldChange, toldPage } from '../parts/command.js';
 import { facts, fill, h, repeat } from '../parts/dom.js';
-import { drawEditor, hasDraft, reopen } from '../parts/editor.js';
+import { drawEditor, hasDraft, keyParameters, reopen } from '../parts/editor.js';
 import { giveTimeToLive, makePermanent, revoke } from '../parts/expiry.js';
 import { exportButton } from '../parts/export.js';
 import { optional } from '../parts/fault.js';
 import { folderOf } from '../parts/folders.js';
 import { isReadOnly } from '../parts/mode.js';
 import { confirm, notify } from '../parts/notice.js';
-import { drawPast } from '../parts/past.js';
+import { drawPast, restore } from '../parts/past.js';
 import { moveButtons } from '../parts/rename.js';
 import { go, link } from '../parts/route.js';
 import { duration, marks, timeOf } from '../parts/times.js';
@@ -32,14 +32,15 @@ export async function view(frame, parameters, signal) {
   const now = h('section', {});
   const calls = h('section', { class: 'calls' });
   const past = h('section', { class: 'history' });
-  const self = link('key', { key: toParameter(key) });
+  const self = link('key', keyParameters(key));
+  const folder = folderOf(key, toBytes(separator));
   page.append(
     h(
       'div',
       { class: 'head' },
       h('h1', { class: 'trail' }, ...trail(key, separator, { separator: parameters.get('separator') })),
       h('a', { class: 'button', href: link('watch', { prefix: toParameter(key), exact: true }) }, 'Watch'),
-      exportButton('Export its folder', folderOf(key, toBytes(separator)), signal),
+      exportButton(folder.length ? 'Export its folder' : 'Export all keys', folder, signal),
     ),
   );
   toldPage('get', key, ...(wanted ? [`--rev=${wanted}`] : []));
@@ -72,11 +73,8 @@ export async function view(frame, parameters, signal) {
   if ((parameters.get('edit') === '1' || hasDraft(key)) && !revision && !isReadOnly) {
     edit();
   } else {
-    fill(
-      now,
-      h('div', { class: 'facts' }, about(pair, known, signal), !isReadOnly && !revision && buttons(edit, key, pair, separator)),
-      pair && valueView(pair.value),
-    );
+    const actions = revision ? pair && restoreButton(pair, revision) : buttons(edit, key, pair, separator);
+    fill(now, h('div', { class: 'facts' }, about(pair, known, signal), !isReadOnly && actions), pair && valueView(pair.value));
   }
 
   const whenNone = 'Not known: none of the recent calls that you can see has changed this key.';
@@ -85,7 +83,7 @@ export async function view(frame, parameters, signal) {
     announceChanges(news, key, found.revision + 1, signal);
   }
 
-  await drawPast(past, key, pair, known, signal);
+  await drawPast(past, key, known, signal);
 }
 
 /**
@@ -102,7 +100,7 @@ function announceChanges(place, key, from, signal) {
 
   // The page of the key itself would return to an unsaved edit.
   const announce = (/** @type {string} */ text, /** @type {number} */ revision) => {
-    const onclick = () => (hasDraft(key) ? go('key', { key: toParameter(key), revision }) : reopen(key));
+    const onclick = () => (hasDraft(key) ? go('key', { ...keyParameters(key), revision }) : reopen(key));
     fill(place, text, ' ', h('button', { onclick }, 'Show it'));
   };
   /** @type {Parameters<typeof follow>[2]} */
@@ -159,6 +157,15 @@ function about(pair, known, signal) {
     ['Version', pair.version],
     ['Lease', pair.lease !== '0' && h('div', {}, lease, fault)],
   ]);
+}
+
+/**
+ * @param {KeyValue} old
+ * @param {number} readable The revision at which it was read.
+ */
+function restoreButton({ key, modified, version }, readable) {
+  const onclick = () => restore(key, { revision: modified, readable, version });
+  return h('div', { class: 'buttons' }, h('button', { class: 'main', onclick }, 'Restore this value'));
 }
 
 /**

@@ -2,12 +2,13 @@ import { call, range } from '../parts/api.js';
 import { counted, endOfPrefix, fromParameter, show, toBase64, toBytes, toParameter } from '../parts/bytes.js';
 import { commandOf, toldChange, toldPage } from '../parts/command.js';
 import { fill, h, whenSeen } from '../parts/dom.js';
+import { keyParameters } from '../parts/editor.js';
 import { exportButton } from '../parts/export.js';
 import { faultView, optional } from '../parts/fault.js';
 import { flat, PAGE, tree } from '../parts/folders.js';
 import { askForm, keyField } from '../parts/form.js';
 import { isReadOnly } from '../parts/mode.js';
-import { confirm, notify } from '../parts/notice.js';
+import { confirm, filterWarning, notify } from '../parts/notice.js';
 import { PreviewReader, previewSwitch } from '../parts/previews.js';
 import { moveButtons } from '../parts/rename.js';
 import { go, link, redraw } from '../parts/route.js';
@@ -43,7 +44,7 @@ export async function view(page, parameters, signal) {
       total,
       h('a', { class: 'button', href: link('watch', { prefix: state.prefix }) }, 'Watch'),
       h('a', { class: 'button', href: link('changes', { prefix: state.prefix }) }, 'Changes'),
-      exportButton('Export', prefix, signal),
+      exportButton('Export', prefix, signal, state.filter),
       !isReadOnly && h('a', { class: 'button', href: link('import', { prefix: state.prefix }) }, 'Import'),
       !isReadOnly && prefix.length > 0 && moveButtons(prefix, { isFolder: true, separator, filter: state.filter }),
       !isReadOnly && h('button', { onclick: () => removeAll(prefix, state.filter) }, 'Delete all'),
@@ -221,7 +222,7 @@ async function create(prefix) {
   const name = keyField('Key', prefix);
   const key = await askForm('New key', [name.element], { action: 'Write its value' }, name.read);
   if (key) {
-    go('key', { key: toParameter(key), edit: true });
+    go('key', { ...keyParameters(key), edit: true });
   }
 }
 
@@ -240,7 +241,7 @@ async function removeAll(prefix, filter) {
   const isSure = await confirm(
     `Delete ${counted(count, 'key')}?`,
     'Delete',
-    filter && h('p', { class: 'fault' }, `These are all keys here, not only those that have “${filter}”.`),
+    filterWarning(filter),
     h('ul', {}, ...pairs.map((pair) => h('li', {}, h('bdi', {}, show(pair.key))))),
     count > pairs.length && h('p', {}, `and ${(count - pairs.length).toLocaleString('en')} more`),
     h('p', {}, `These are the keys at revision ${revision}. If one of them is written meanwhile, nothing is deleted.`),

@@ -81,8 +81,9 @@ export async function view(page, _, signal) {
       },
       {
         title: 'Database',
-        cell: ({ member: { status }, limitsOthers }) => status && databaseCell(status, limitsOthers),
-        state: ({ member: { status }, limitsOthers }) => `${status?.size} ${status?.quota} ${limitsOthers}`,
+        cell: ({ member: { status, quotaUsed }, limitsOthers }) => status && databaseCell(status, quotaUsed, limitsOthers),
+        state: ({ member: { status, quotaUsed }, limitsOthers }) =>
+          `${status?.size} ${quotaUsed} ${status?.quota} ${limitsOthers}`,
         isNumber: true,
       },
       { title: 'Latency', cell: ({ latency }) => latency, isNumber: true },
@@ -243,16 +244,17 @@ function lagCell({ member, member: { lag } }) {
 
 /**
  * @param {import('../parts/cluster.js').Status} status
+ * @param {number | undefined} quotaUsed
  * @param {boolean} limitsOthers
  */
-const databaseCell = (status, limitsOthers) =>
+const databaseCell = (status, quotaUsed, limitsOthers) =>
   h(
     'div',
     {},
     h('div', {}, size(status.size)),
     status.quota > 0 &&
       status.quota < Infinity &&
-      h('div', { class: 'about' }, `${Math.round((100 * status.size) / status.quota)} % of the quota`),
+      h('div', { class: 'about' }, `${Math.round((100 * (quotaUsed || status.size)) / status.quota)} % of the quota`),
     limitsOthers &&
       h('div', { class: 'bad', title: 'The lowest quota limits all members.' }, `lowest quota: ${size(status.quota)}`),
   );

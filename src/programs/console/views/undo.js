@@ -17,7 +17,7 @@ export async function view(page, parameters, signal) {
     title,
     action: 'Undo',
     prefix,
-    notes: until ? [`Only the changes up to revision ${until} are undone.`] : [],
+    hint: until > 0 && `Only the changes up to revision ${until} are undone.`,
     whenEmpty: 'There is nothing to undo.',
     afterFailure: 'Reload the page to see what is left, and to continue.',
   };

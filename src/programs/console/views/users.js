@@ -135,7 +135,7 @@ const overview = ({ users, roles, permissions }, parameters) => [
  * @param {string} key
  */
 function question(users, permissions, user, key) {
-  const who = h('select', {}, ...[...users.keys()].map((name) => h('option', { selected: name === user }, name)));
+  const who = h('select', {}, ...[...users.keys()].map((name) => h('option', { value: name, selected: name === user }, name)));
   const what = h('input', { value: key, required: true, spellcheck: false });
   const submit = (/** @type {Event} */ event) => {
     event.preventDefault();
@@ -147,19 +147,21 @@ function question(users, permissions, user, key) {
     h('label', {}, 'User to check', who),
     h('label', {}, 'Key to check', what),
     h('button', {}, 'Check access'),
-    user &&
-      key &&
-      h('p', { class: 'answer', role: 'status' }, answer(users.get(user) ?? [], permissions, user, fromParameter(key))),
+    user && key && h('p', { class: 'answer', role: 'status' }, answer(users.get(user), permissions, user, fromParameter(key))),
   );
 }
 
 /**
- * @param {string[]} roles
+ * @param {string[] | undefined} roles Undefined if the page does not know the user.
  * @param {Permission[]} permissions
  * @param {string} user
  * @param {Uint8Array} key
  */
 function answer(roles, permissions, user, key) {
+  if (!roles) {
+    return `The access of ${user} is not known: there is no such user, or only root may see it.`;
+  }
+
   if (roles.includes('root')) {
     return `${user} may read and write it, with the role root.`;
   }

@@ -1,5 +1,5 @@
 import { call, PERMISSION_DENIED, toKeyValue } from '../parts/api.js';
-import { endOfPrefix, fromParameter, show, toBase64, toParameter } from '../parts/bytes.js';
+import { counted, endOfPrefix, fromParameter, show, toBase64, toParameter } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
 import { fill, h } from '../parts/dom.js';
 import { faultView, optional } from '../parts/fault.js';
@@ -8,11 +8,10 @@ import { go, link } from '../parts/route.js';
 import { clock, markAt, marks, timeOf } from '../parts/times.js';
 import { follow } from '../parts/watch.js';
 
-/** Changes that are shown; older ones leave the page. */
-const MOST = 1000;
+/** @typedef {import('../parts/api.js').KeyValue & { isDeleted: boolean, received: number }} Change */
 
-/** Changes that wait while the page is paused. */
-const MOST_WAITING = 10_000;
+/** Changes that are shown, or wait while the page is paused. Older ones leave the page, which says so. */
+const MOST = 1000;
 
 /** @type {import('../main.js').View} */
 export async function view(page, parameters, signal) {
@@ -35,9 +34,12 @@ export async function view(page, parameters, signal) {
   const list = h('ol', { class: 'events', 'aria-live': 'off' });
   const hint = h('div', { class: 'hint' }, 'Changes appear here.');
   const state = h('p', { class: 'summary', role: 'status' });
+  const refusalPlace = h('div');
+  const overflow = h('p', { class: 'news', hidden: true });
   let [isPaused, trouble] = [false, 'Connecting…'];
-  /** @type {any[]} */
+  /** @type {Change[]} The latest of the changes that wait. */
   let waiting = [];
+  let [waitingCount, dropped] = [0, 0];
   const pause = h(
     'button',
     {
@@ -47,8 +49,8 @@ export async function view(page, parameters, signal) {
         pause.setAttribute('aria-pressed', String(isPaused));
         fill(pause, isPaused ? 'Continue' : 'Pause');
         if (!isPaused) {
-          add(waiting);
-          waiting = [];
+          add(waiting, waitingCount);
+          [waiting, waitingCount] = [[], 0];
         }
 
         tell();
@@ -56,10 +58,17 @@ export async function view(page, parameters, signal) {
     },
     'Pause',
   );
+  const clear = () => {
+    fill(list);
+    dropped = 0;
+    overflow.hidden = true;
+  };
   fill(
     page,
-    h('div', { class: 'head' }, h('h1', {}, 'Watch'), state, pause, h('button', { onclick: () => fill(list) }, 'Clear')),
+    h('div', { class: 'head' }, h('h1', {}, 'Watch'), state, pause, h('button', { onclick: clear }, 'Clear')),
     controls(parameters, known === null ? last : 0),
+    refusalPlace,
+    overflow,
     list,
     hint,
   );
@@ -68,7 +77,7 @@ export async function view(page, parameters, signal) {
     fill(
       state,
       trouble ||
-        (isPaused && `Paused; ${waiting.length} ${waiting.length === 1 ? 'change waits' : 'changes wait'}`) ||
+        (isPaused && `Paused; ${waitingCount.toLocaleString('en')} ${waitingCount === 1 ? 'change waits' : 'changes wait'}`) ||
         since ||
         (from ? `From revision ${from} on` : 'Live'),
     );
@@ -76,10 +85,10 @@ export async function view(page, parameters, signal) {
     timeOf(known, revision) || (revision > last ? `received ${clock(received)}` : '');
   const linkFrom = (/** @type {number} */ revision) =>
     link('watch', { ...Object.fromEntries(parameters), minutes: '', revision });
-  const add = (/** @type {any[]} */ events) => {
-    const rows = events
-      .map((event) => ({ ...toKeyValue(event.kv), isDeleted: event.type === 'DELETE', received: event.received }))
-      .filter((event) => !filter || show(event.key).toLowerCase().includes(filter))
+  /** @type {(changes: Change[], count: number) => void} The count includes earlier changes that are gone already. */
+  const add = (changes, count) => {
+    const rows = changes
+      .slice(-MOST)
       .map((event) =>
         h(
           'li',
@@ -91,21 +100,31 @@ export async function view(page, parameters, signal) {
           h('bdi', { class: 'preview' }, event.isDeleted ? '' : glance(event.key, event.value, 200)),
         ),
       );
-    list.prepend(...rows.reverse().slice(0, MOST));
+    dropped += Math.max(0, list.children.length + count - MOST);
+    list.prepend(...rows.reverse());
     while (list.children.length > MOST) {
       list.lastElementChild?.remove();
     }
+
+    overflow.hidden = !dropped;
+    fill(
+      overflow,
+      `Not shown: ${counted(dropped, 'earlier change')}. Narrow the prefix or the filter, or use the command below.`,
+    );
   };
 
   const tellCommand = () => told('watch', ...(isExact ? [] : ['--prefix']), prefix, ...(from ? [`--rev=${from}`] : []));
   /** @type {Parameters<typeof follow>[2]} */
   const listeners = {
     onEvents: (arrived) => {
-      const events = arrived.map((event) => ({ ...event, received: Date.now() / 1000 }));
+      const changes = arrived
+        .map((event) => ({ ...toKeyValue(event.kv), isDeleted: event.type === 'DELETE', received: Date.now() / 1000 }))
+        .filter((change) => !filter || show(change.key).toLowerCase().includes(filter));
       if (isPaused) {
-        waiting = [...waiting, ...events].slice(-MOST_WAITING);
+        waiting = [...waiting, ...changes].slice(-MOST);
+        waitingCount += changes.length;
       } else {
-        add(events);
+        add(changes, changes.length);
       }
     },
     onCompacted: (revision) => {
@@ -116,7 +135,8 @@ export async function view(page, parameters, signal) {
     onState: (text, refusal) => {
       trouble = text;
       tell();
-      fill(hint, refusal ? faultView(refusal) : 'Changes appear here.');
+      fill(refusalPlace, refusal && faultView(refusal));
+      hint.hidden = Boolean(refusal);
     },
   };
   tell();

@@ -39,7 +39,7 @@ internal sealed class MemberHttpFetcher(ClusterConnection client)
                 when (error is HttpRequestException or OperationCanceledException or RpcException or EtcdException)
             {
                 _address = null;
-                return (HttpStatusCode.BadGateway, Encoding.UTF8.GetBytes(error.Message));
+                return (HttpStatusCode.BadGateway, Encoding.UTF8.GetBytes(CallFailure.Reason(error)));
             }
         }
 

@@ -4,7 +4,6 @@ using Quorate.Admin.Undo;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Terminal;
-using Quorate.Protocol;
 using Quorate.Tools.Undo;
 
 namespace Quorate.Etcdctl.Commands;
@@ -31,7 +30,7 @@ internal static class ImportCommand
         $"With --dry-run, exit with {ExitCodes.Differs} if the import would write anything, and with 0 if it would not");
 
     public static FlagSet Flags(FlagSet flags) => flags.Add(s_prefix, s_destPrefix, s_noDestPrefix, s_delete, s_allKeys,
-        s_leasedKeys, PlanApproval.PlanRevision, PlanApproval.PlanDigest, PlanApproval.DryRun, s_exitCode, PlanApproval.Yes,
+        s_leasedKeys, PlanApproval.Revision, PlanApproval.Digest, PlanApproval.DryRun, s_exitCode, PlanApproval.Yes,
         CommonFlags.SimpleOrJson);
 
     public static async Task<int> RunAsync(PrefixCommandContext context)
@@ -54,11 +53,12 @@ internal static class ImportCommand
 
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         var live = new LivePrefixClient(client, planner.Scope);
-        (long revision, string digest) = await PlanAsync(live, planner, runner, flags).ConfigureAwait(false);
+        using StoredPlan plan = await StoredPlan.BeginAsync(runner, live, default).ConfigureAwait(false);
+        long revision = await PlanAsync(live, planner, plan, runner.Output, flags).ConfigureAwait(false);
+        PlanDigest digest = planner.Digest;
         string repeat = new SuggestedCommands(context).Repeat("import",
-            [PlanApproval.PlanRevision, PlanApproval.PlanDigest, s_exitCode], PlanApproval.Identify(revision, digest));
-        await runner.ApplyAsync(live, repeat, () => planner.CheckAsync(live, revision, planner.DigestOfMissing, default), default)
-            .ConfigureAwait(false);
+            [PlanApproval.Revision, PlanApproval.Digest, s_exitCode], PlanApproval.Identify(revision, digest));
+        await plan.ApplyAsync(repeat, () => planner.CheckAsync(live, revision, digest, default), default).ConfigureAwait(false);
         return flags.Get(s_exitCode) && runner.Output.Writes > 0 ? ExitCodes.Differs : ExitCodes.Success;
     }
 
@@ -72,7 +72,7 @@ internal static class ImportCommand
     private static ImportOptions ReadOptions(FlagSet flags) => flags.Get(s_noDestPrefix) && flags.IsSet(s_destPrefix)
         ? throw CommandException.BadArguments("give --dest-prefix or --no-dest-prefix, not both")
         : new ImportOptions(flags.Get(s_prefix), flags.Get(s_noDestPrefix) ? ByteString.Empty : flags.Get(s_destPrefix),
-            flags.Get(s_delete), flags.Get(s_allKeys), flags.Get(s_leasedKeys).Writes);
+            flags.Get(s_delete), flags.Get(s_allKeys), flags.Get(s_leasedKeys));
 
     private static ImportFile Read(string path)
     {
@@ -94,51 +94,50 @@ internal static class ImportCommand
     }
 
     /// <summary>
-    /// Compares the file with the cluster, prints the resulting plan, and leaves its steps in the runner without writing them.
-    /// Returns the revision and the digest with which the same plan can be applied later.
+    /// Compares the file with the cluster, and adds the steps to the plan, which prints them without writing them. Returns the
+    /// revision of the plan.
     /// </summary>
     /// <exception cref="CommandException">The flags name an earlier plan, which no longer holds.</exception>
-    private static async Task<(long, string)> PlanAsync(LivePrefixClient live, ImportPlanner planner, PlanRunner runner,
+    private static async Task<long> PlanAsync(LivePrefixClient live, ImportPlanner planner, StoredPlan plan, PlanOutput output,
         FlagSet flags)
     {
-        ResponseHeader head = await live.ReadHeadAsync(default).ConfigureAwait(false);
-        long? earlier = flags.Get(PlanApproval.PlanRevision);
-        long revision = earlier ?? head.Revision;
-
-        // A digest has a part for the file and the cluster, and one for the keys that were missing.
-        string ofFile = $"{planner.Digest ^ head.ClusterId:x16}";
-        string[] given = flags.Get(PlanApproval.PlanDigest).Split('-', StringSplitOptions.RemoveEmptyEntries);
-        if (given.Length > 0 && given[0] != ofFile)
+        long head = (await live.ReadHeadAsync(default).ConfigureAwait(false)).Revision;
+        long? earlier = flags.Get(PlanApproval.Revision);
+        long revision = earlier ?? head;
+        PlanDigest? reviewed = flags.Get(PlanApproval.Digest);
+        if (reviewed is { } given && given.Request != planner.RequestIn(live.ClusterId))
         {
-            throw Outdated("the plan was made for another cluster, or the file has changed since");
+            throw Outdated(ImportPlanner.OtherRequest);
         }
 
-        if (revision > head.Revision)
+        if (revision > head)
         {
-            throw CommandException.BadArguments($"the cluster has no revision {earlier}: it is at {head.Revision}");
+            throw CommandException.BadArguments($"the cluster has no revision {earlier}: it is at {head}");
         }
 
-        string? missingThen = earlier is null ? null
-            : given.ElementAtOrDefault(1) ?? await FindMissingAsync(live, planner, revision).ConfigureAwait(false);
-        runner.Output.Say($"Plan to import {PlanOutput.Keys(planner.Count)}"
+        if (earlier is not null && reviewed?.Keys is null)
+        {
+            reviewed = await FindDigestAsync(live, planner, revision).ConfigureAwait(false);
+        }
+
+        output.Say($"Plan to import {ValueText.Keys(planner.Count)}"
             + $"{(live.Prefix.IsEmpty ? "" : $" under {GoText.Quote(live.Prefix.Span)}")}, at revision {revision}:");
-        await runner.PlanAsync(planner.PlanAsync(live, head.Revision, earlier, default)).ConfigureAwait(false);
-        string missing = planner.DigestOfMissing, digest = $"{ofFile}-{missing}";
-        runner.Output.EndPlan(revision, digest);
-        return runner.Output.Planned(UndoAction.SkipChanged) switch
+        await plan.AddAsync(planner.PlanAsync(live, head, earlier, default)).ConfigureAwait(false);
+        output.EndPlan(revision, planner.Digest);
+        return output.Planned(PlanAction.SkipChanged) switch
         {
-            > 0 and var changed => throw Outdated($"{PlanOutput.Keys(changed)} changed after revision {revision}"),
-            _ when (missingThen ?? missing) != missing =>
+            > 0 and var changed => throw Outdated($"{ValueText.Keys(changed)} changed after revision {revision}"),
+            _ when earlier is not null && reviewed != planner.Digest =>
                 throw Outdated($"a key of the file was deleted after revision {revision}, or has got or lost a lease"),
-            _ => (revision, digest),
+            _ => revision,
         };
     }
 
-    /// <summary>Returns the digest of the keys that an earlier plan found missing, by making that plan again.</summary>
-    private static async Task<string> FindMissingAsync(LivePrefixClient live, ImportPlanner planner, long revision)
+    /// <summary>Returns the digest of an earlier plan, by making that plan again.</summary>
+    private static async Task<PlanDigest> FindDigestAsync(LivePrefixClient live, ImportPlanner planner, long revision)
     {
         await planner.PlanAsync(live, revision, revision, default).LongCountAsync().ConfigureAwait(false);
-        return await live.HasAsync(revision, default).ConfigureAwait(false) ? planner.DigestOfMissing
+        return await live.HasAsync(revision, default).ConfigureAwait(false) ? planner.Digest
             : throw Outdated($"revision {revision} is compacted, and no --plan-digest tells which keys it had");
     }
 

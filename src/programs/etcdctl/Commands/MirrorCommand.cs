@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Grpc.Core;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Tools;
@@ -11,9 +10,6 @@ namespace Quorate.Etcdctl.Commands;
 /// </summary>
 internal static class MirrorCommand
 {
-    /// <summary>The most bytes that one transaction of the first copy has, unless a single key is larger.</summary>
-    private const int MaxBatchBytes = 512 << 10;
-
     private static readonly Flag<string> s_prefix = Flag.Text("prefix", "", "Mirror only the keys with this prefix");
     private static readonly Flag<long> s_rev = Flag.Integer("rev", 0,
         "Mirror only the changes from this revision on, and skip the initial copy of the existing keys. With 0 or 1, the "
@@ -24,6 +20,15 @@ internal static class MirrorCommand
         "Prefix that replaces --prefix in the keys at the destination");
     private static readonly Flag<bool> s_noDestPrefix = Flag.Boolean("no-dest-prefix",
         "Strip the prefix given in --prefix from each key that is written to the destination");
+    private static readonly Flag<bool> s_skipsLeased = Flag.Text("leased-keys", "permanent",
+        "What to do with keys that have a lease at the source, such as locks: permanent (copy them without a lease, so that they "
+        + "stay if the mirror stops), or skip")
+        .Suggest("permanent", "skip").Where(text => text is "permanent" or "skip", "must be permanent or skip")
+        .Select(text => text == "skip");
+    private static readonly Flag<bool> s_delete = Flag.Boolean("delete",
+        "Before the initial copy, delete the other keys under the destination prefix, except for those that have a lease there");
+    private static readonly Flag<bool> s_allKeys =
+        Flag.Boolean("all-keys", "Allow --delete without a prefix, which affects all keys at the destination");
     private static readonly Flag<string> s_destProfile = Flag.Text("dest-profile", "",
         "Profile with the CAs and the credentials for the destination");
     private static readonly Flag<string> s_destCert = Flag.Text("dest-cert", "",
@@ -50,14 +55,21 @@ internal static class MirrorCommand
     ];
 
     private static void Flags(FlagSet flags) => flags
-        .Add(s_prefix, s_rev, s_maxTxnOps, s_destPrefix, s_noDestPrefix, s_destProfile, s_destCert, s_destKey, s_destCaCert,
-            s_destInsecureTransport, s_destUser, s_destPassword);
+        .Add(s_prefix, s_rev, s_maxTxnOps, s_destPrefix, s_noDestPrefix, s_skipsLeased, s_delete, s_allKeys, s_destProfile,
+            s_destCert, s_destKey, s_destCaCert, s_destInsecureTransport, s_destUser, s_destPassword);
 
     private static async Task<int> RunAsync(CtlContext context)
     {
         if (context.Arguments.Count != 1)
         {
             throw CommandException.BadArguments("make-mirror takes one destination argument");
+        }
+
+        long revision = context.Flags.Get(s_rev);
+        bool deletes = context.Flags.Get(s_delete);
+        if (deletes && revision > 1)
+        {
+            throw CommandException.BadArguments("give --delete or --rev, not both: only the initial copy shows what to delete");
         }
 
         await using EtcdClient destination =
@@ -72,104 +84,32 @@ internal static class MirrorCommand
         }
 
         ByteString from = ByteString.CopyFromUtf8(context.Flags.Get(s_prefix));
-        long revision = context.Flags.Get(s_rev);
 
         // Without --dest-prefix and --no-dest-prefix, the keys keep their prefix at the destination, even if --rev is set. Go's
         // etcdctl strips the prefix in that case, and so writes the changes to the wrong keys.
         ByteString target = to.Length == 0 && !hasNone ? from : ByteString.CopyFromUtf8(to);
         int maxOperations = (int)Math.Clamp(context.Flags.Get(s_maxTxnOps), 1, int.MaxValue);
-        var mirror = new Mirror(destination, from, target, maxOperations);
+        var keys = new MirroredKeys(from, target, context.Flags.Get(s_skipsLeased));
+        var mirror = new Mirror(source, destination, keys, maxOperations, Console.Error);
         using var reports = new Timer(_ => context.Printer.Line($"{mirror.Applied}"), null, TimeSpan.FromSeconds(30),
             TimeSpan.FromSeconds(30));
-        KeyRange range = KeyRange.Prefix((EtcdBytes)from.Memory);
-        if (revision <= 1)
+        if (deletes)
         {
-            revision = (await source.RangeAsync(range, new RangeOptions { Limit = 1, KeysOnly = true }).ConfigureAwait(false))
-                .Revision;
-            await CopyAsync(source, mirror, range, revision).ConfigureAwait(false);
-            revision++;
+            var pruner = new MirrorPruner(source, destination, keys, Console.Error);
+            long pruned = await pruner.PruneAsync(context.Flags.Get(s_allKeys)).ConfigureAwait(false);
+            await mirror.CopyAsync(pruned).ConfigureAwait(false);
+            revision = pruned + 1;
+        }
+        else if (revision <= 1)
+        {
+            var options = new RangeOptions { Limit = 1, KeysOnly = true };
+            long head = (await source.RangeAsync(keys.Range, options).ConfigureAwait(false)).Revision;
+            await mirror.CopyAsync(head).ConfigureAwait(false);
+            await mirror.WarnOfOtherKeysAsync().ConfigureAwait(false);
+            revision = head + 1;
         }
 
-        // The rest of the heap is for decoding and garbage.
-        var ahead = new WatchReadAhead(Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4, 2L << 30));
-        await foreach (WatchBatch batch in ahead.ReadAsync(source.WatchAsync(range, new() { StartRevision = revision }))
-            .ConfigureAwait(false))
-        {
-            foreach (IGrouping<long, WatchEvent> changes in batch.Events.GroupBy(change => change.Pair.ModRevision))
-            {
-                await mirror.ApplyAsync([.. changes]).ConfigureAwait(false);
-            }
-        }
-
+        await mirror.FollowAsync(revision).ConfigureAwait(false);
         return ExitCodes.Success;
-    }
-
-    private static async Task CopyAsync(EtcdClient source, Mirror mirror, KeyRange range, long revision)
-    {
-        List<EtcdPair> batch = [];
-        long bytes = 0;
-        await foreach (EtcdPair pair in source.ReadAllAsync(range, 1000, revision).ConfigureAwait(false))
-        {
-            bytes += pair.Key.Length + pair.Value.Length;
-            if (bytes > MaxBatchBytes)
-            {
-                await mirror.PutAsync(batch).ConfigureAwait(false);
-                (batch, bytes) = ([], pair.Key.Length + pair.Value.Length);
-            }
-
-            batch.Add(pair);
-        }
-
-        await mirror.PutAsync(batch).ConfigureAwait(false);
-    }
-
-    private sealed class Mirror(EtcdClient destination, ByteString from, ByteString to, int mostOperations)
-    {
-        private readonly int _mostOperations = mostOperations;
-        private int _batchSize = mostOperations;
-        private long _applied;
-
-        public long Applied => Interlocked.Read(ref _applied);
-
-        /// <summary>
-        /// Puts keys in as few transactions as the destination takes. Its limits may be lower than the defaults, so a refused
-        /// transaction is halved. Only the refusal of a single key is an error.
-        /// </summary>
-        public async Task PutAsync(List<EtcdPair> pairs)
-        {
-            for (int done = 0; done < pairs.Count;)
-            {
-                Operation[] steps =
-                    [.. pairs.Skip(done).Take(_batchSize).Select(pair => Operation.Put(KeyOf(pair.Key), pair.Value))];
-                try
-                {
-                    await (steps.Length > 1 ? destination.CommitAsync(new EtcdTransaction().Then(steps))
-                        : (Task)destination.PutAsync(KeyOf(pairs[done].Key), pairs[done].Value)).ConfigureAwait(false);
-                    done += steps.Length;
-                    Interlocked.Add(ref _applied, steps.Length);
-                }
-                catch (EtcdException error) when (steps.Length > 1
-                    && error.Code is StatusCode.InvalidArgument or StatusCode.ResourceExhausted)
-                {
-                    _batchSize = steps.Length / 2;
-                }
-            }
-        }
-
-        /// <summary>Applies the changes of one revision, in a single transaction if the limit of operations allows it.</summary>
-        public async Task ApplyAsync(WatchEvent[] changes)
-        {
-            foreach (WatchEvent[] part in changes.Chunk(_mostOperations))
-            {
-                Operation[] steps = [.. part.Select(change => change.IsDelete
-                    ? Operation.Delete(KeyOf(change.Pair.Key))
-                    : Operation.Put(KeyOf(change.Pair.Key), change.Pair.Value))];
-                await destination.CommitAsync(new EtcdTransaction().Then(steps)).ConfigureAwait(false);
-                Interlocked.Add(ref _applied, part.Length);
-            }
-        }
-
-        /// <summary>Replaces the source prefix at the beginning of a key by the destination prefix.</summary>
-        private EtcdBytes KeyOf(ReadOnlyMemory<byte> key) => (byte[])[.. to.Span, .. key.Span[from.Length..]];
     }
 }

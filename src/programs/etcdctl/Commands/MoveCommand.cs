@@ -8,116 +8,143 @@ using Quorate.Tools.Undo;
 namespace Quorate.Etcdctl.Commands;
 
 /// <summary>The commands "copy" and "rename", which show a plan before they write.</summary>
-internal sealed class MoveCommand(PrefixCommandContext context, bool isRename)
+internal sealed class MoveCommand(PrefixCommandContext context, KeyMove move, KeyMover mover, PlanRunner runner)
 {
     private static readonly Flag<bool> s_prefix =
         Flag.Boolean("prefix", "Treat both names as prefixes, and replace the first with the second in each key");
     private static readonly Flag<string> s_separator = Flag.Text("separator", "/",
-        "Text that ends the name of a folder. With --prefix, both names must end with it, or neither");
+        "Text that ends the name of a folder. With --prefix, both names must end with it, or neither, and a prefix that matches "
+        + "both a folder and longer names is refused. An empty text turns these checks off");
+    private static readonly Flag<LeasePolicy> s_leasedKeys = LeasePolicy.Declare("leased-keys",
+        "What to do with keys that have a lease: skip, permanent (copy them without a lease), or a TTL such as 10m (copy them "
+        + "with a new lease). With skip, destinations that have a lease are not changed either");
+    private static readonly Flag<bool> s_overwrite =
+        Flag.Boolean("overwrite", "Allow replacing keys that have another value or lease under the new name");
 
-    private readonly PlanKind _kind = isRename ? PlanKind.Rename : PlanKind.Copy;
+    private readonly PlanOutput _output = runner.Output;
 
-    public static FlagSet Flags(FlagSet flags) => flags.Add(s_prefix, s_separator, PlanApproval.PlanRevision,
-        PlanApproval.PlanDigest, PlanApproval.DryRun, PlanApproval.Yes, CommonFlags.SimpleOrJson);
+    public static FlagSet CopyFlags(FlagSet flags) => SharedFlags(flags).Add(s_leasedKeys);
 
-    public async Task<int> RunAsync()
-    {
-        KeyMove move = ReadMove();
-        var output = new PlanOutput(_kind, context.Terminal, context.IsJson, newLeaseTtl: null);
-        var approval = new PlanApproval(context, output);
-        await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
-        var mover = new KeyMover(client, move);
-        try
-        {
-            MovePlan plan = await PlanAsync(mover, move, output).ConfigureAwait(false);
-            string repeat = new SuggestedCommands(context).Repeat(_kind.Command,
-                [PlanApproval.PlanRevision, PlanApproval.PlanDigest], PlanApproval.Identify(plan.Revision, plan.Digest));
-            if (output.Writes > 0)
-            {
-                await WriteAsync(mover, plan, output, () => approval.IsGiven(repeat), repeat).ConfigureAwait(false);
-            }
+    public static FlagSet RenameFlags(FlagSet flags) => SharedFlags(flags).Add(s_overwrite);
 
-            return ExitCodes.Success;
-        }
-        catch (PlanStoppedException error)
-        {
-            throw output.Stopped(error);
-        }
-        finally
-        {
-            output.Flush();
-        }
-    }
+    public static Task<int> CopyAsync(PrefixCommandContext context) =>
+        RunAsync(context, ReadMove(context, PlanKind.Copy) with { Leases = context.Flags.Get(s_leasedKeys) });
+
+    public static Task<int> RenameAsync(PrefixCommandContext context) =>
+        RunAsync(context, ReadMove(context, PlanKind.Rename) with { Overwrites = context.Flags.Get(s_overwrite) });
+
+    private static FlagSet SharedFlags(FlagSet flags) => flags.Add(s_prefix, s_separator, PlanApproval.Revision,
+        PlanApproval.Digest, PlanApproval.DryRun, PlanApproval.Yes, CommonFlags.SimpleOrJson);
 
     private static ByteString ToBytes(string text) => ByteString.CopyFrom(GoText.ToBytes(text));
 
-    private KeyMove ReadMove()
+    private static KeyMove ReadMove(PrefixCommandContext context, PlanKind kind)
     {
-        KeyMove move = context.Arguments is [var from, var to]
-            ? new(ToBytes(from), ToBytes(to), context.Flags.Get(s_prefix), isRename)
-            : throw CommandException.BadArguments($"{_kind.Command} takes the old name and the new one");
-        return move.FindMistake(ToBytes(context.Flags.Get(s_separator))) is { } mistake
-            ? throw CommandException.BadArguments(mistake) : move;
+        if (context.Arguments is not [var from, var to])
+        {
+            throw CommandException.BadArguments($"{kind.Command} takes the old name and the new one");
+        }
+
+        var move = new KeyMove(ToBytes(from), ToBytes(to), context.Flags.Get(s_prefix), kind == PlanKind.Rename)
+        {
+            Separator = ToBytes(context.Flags.Get(s_separator)),
+        };
+        if (move.FindMistake() is { } mistake)
+        {
+            throw CommandException.BadArguments(mistake);
+        }
+
+        return move;
     }
 
-    private async Task<MovePlan> PlanAsync(KeyMover mover, KeyMove move, PlanOutput output)
+    private static async Task<int> RunAsync(PrefixCommandContext context, KeyMove move)
     {
-        output.Say($"Plan to {_kind.Command} the {(move.IsPrefix ? "prefix" : "key")} {GoText.Quote(move.From.Span)} to "
-            + $"{GoText.Quote(move.To.Span)}:");
-        MovePlan plan = await mover.PlanAsync(context.Flags.Get(PlanApproval.PlanRevision), key =>
+        using var runner = new PlanRunner(context, move.Kind, move.Leases);
+        await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
+        try
         {
-            foreach (UndoStep step in key.Steps(isRename))
+            await new MoveCommand(context, move, new KeyMover(client, move), runner).MoveAsync().ConfigureAwait(false);
+            return ExitCodes.Success;
+        }
+        catch (MissingSeparatorException error)
+        {
+            string[] folders = [GoText.FromBytes(error.Corrected.From.Span), GoText.FromBytes(error.Corrected.To.Span)];
+            throw new CommandException(ExitCodes.Error,
+                $"nothing was written: {error.Message}:\n{new SuggestedCommands(context).Correct(move.Kind.Command, folders)}");
+        }
+        catch (PlanStoppedException error)
+        {
+            throw runner.Output.Stopped(error);
+        }
+    }
+
+    private async Task MoveAsync()
+    {
+        PlanDigest? reviewed = context.Flags.Get(PlanApproval.Digest);
+        (MovePlan plan, PlanReview review) = await PlanAsync(reviewed).ConfigureAwait(false);
+        string repeat = new SuggestedCommands(context).Repeat(move.Kind.Command, [PlanApproval.Revision, PlanApproval.Digest],
+            PlanApproval.Identify(plan.Revision, reviewed ?? plan.Digest));
+        if (_output.Writes == 0 || !IsApproved(plan.FitsTransaction, repeat))
+        {
+            return;
+        }
+
+        // No command to go back is printed yet: while a rename is unfinished, anybody may finish it, and an undo of the new name
+        // would then delete all that is left. Afterwards, the old name comes back first.
+        _output.Say($"Writing. If this is interrupted, no key is lost, and this command continues:\n{repeat}");
+        PlanWriter writer = mover.CreateWriter(_output.ShowDone);
+        ByteString[] prefixes = move.IsRename ? [move.From, move.To] : [move.To];
+        await runner.FinishAsync(WriteAsync(plan, writer, repeat), writer, review, plan.Revision, prefixes).ConfigureAwait(false);
+        if (await mover.FindLeftoversAsync(default).ConfigureAwait(false) is { } warning)
+        {
+            throw new CommandException(ExitCodes.Error, warning);
+        }
+    }
+
+    private async Task<(MovePlan, PlanReview)> PlanAsync(PlanDigest? reviewed)
+    {
+        _output.Say($"Plan to {move.Kind.Command} the {(move.IsPrefix ? "prefix" : "key")} {GoText.Quote(move.From.Span)} to "
+            + $"{GoText.Quote(move.To.Span)}:");
+        (MovePlan plan, PlanReview review) = await mover.PlanAsync(context.Flags.Get(PlanApproval.Revision), key =>
+        {
+            foreach (PlanStep step in key.Steps)
             {
-                output.ShowPlanned(step);
+                _output.ShowPlanned(step);
             }
 
             return Task.CompletedTask;
         }, default).ConfigureAwait(false);
-        output.EndPlan(plan.Revision, plan.Digest);
-        if (context.Flags.Get(PlanApproval.PlanDigest) is { Length: > 0 } digest && !plan.Continues(digest))
+        if (reviewed is { } digest && !await mover.ContinuesAsync(plan, digest, default).ConfigureAwait(false))
         {
-            throw new PlanStoppedException("a key was deleted since the plan, or that is of another cluster or request. "
-                + "Make a new plan without --plan-digest and --plan-revision");
+            throw new PlanStoppedException("a key was deleted since the plan, or has got or lost a lease, or that plan is of "
+                + "another cluster or request. Make a new plan without --plan-digest and --plan-revision");
         }
 
+        _output.EndPlan(plan.Revision, reviewed ?? plan.Digest);
         foreach (string note in plan.Notes())
         {
-            output.Say(note);
+            _output.Say(note);
         }
 
-        return plan.Obstacles.Count == 0 ? plan : throw PlanOutput.DoesNotFit(plan.Obstacles);
+        await runner.ReviewAsync(review, plan.Obstacles(), default).ConfigureAwait(false);
+        return (plan, review);
     }
 
-    private static async Task WriteAsync(KeyMover mover, MovePlan plan, PlanOutput output, Func<bool> isApproved, string repeat)
+    private bool IsApproved(bool isAtOnce, string repeat)
     {
-        // If the cluster has lower limits than usual, the user has agreed to one transaction, and is asked again.
-        foreach (bool isAtOnce in plan.FitsTransaction ? (bool[])[true, false] : [false])
-        {
-            output.Say(mover.Move.DescribeTransactions(isAtOnce));
-            if (!isApproved())
-            {
-                return;
-            }
+        _output.Say(move.DescribeTransactions(isAtOnce));
+        return runner.Approval.IsGiven(repeat);
+    }
 
-            output.Say($"Writing. If this is interrupted, no key is lost, and this command continues:\n{repeat}");
-            try
-            {
-                if (await mover.WriteAsync(plan.Revision, plan.Digest, isAtOnce, output.ShowDone, default).ConfigureAwait(false))
-                {
-                    break;
-                }
-            }
-            catch (Exception error) when (error is EtcdException or PlanStoppedException)
-            {
-                output.EndWriting(error);
-                throw;
-            }
-        }
+    private async Task WriteAsync(MovePlan plan, PlanWriter writer, string repeat)
+    {
+        bool isWritten = await mover.WriteAsync(plan.Revision, plan.Digest, plan.FitsTransaction, writer, default)
+            .ConfigureAwait(false);
 
-        output.EndWriting(failure: null);
-        if (await mover.FindLeftoversAsync(default).ConfigureAwait(false) is { } warning)
+        // The cluster has lower limits than usual. The user has agreed to one transaction, and is asked again.
+        if (!isWritten && IsApproved(isAtOnce: false, repeat))
         {
-            throw new CommandException(ExitCodes.Error, warning);
+            await mover.WriteAsync(plan.Revision, plan.Digest, isAtOnce: false, writer, default).ConfigureAwait(false);
         }
     }
 }

@@ -28,14 +28,12 @@ internal static class PrefixCommands
             + "writes. The file - is standard input",
             "etcdctl import config.json --dest-prefix /production/ --dry-run", ImportCommand.Flags, ImportCommand.RunAsync),
         Create("copy", "<from> <to> [options]",
-            "Copies a key, or all keys with a prefix, after showing the planned writes. The copies have no lease",
-            "etcdctl copy /staging/ /test/ --prefix", MoveCommand.Flags,
-            context => new MoveCommand(context, isRename: false).RunAsync()),
+            "Copies a key, or all keys with a prefix, after showing the planned writes. By default, it skips keys with a lease",
+            "etcdctl copy /staging/ /test/ --prefix", MoveCommand.CopyFlags, MoveCommand.CopyAsync),
         Create("rename", "<from> <to> [options]",
             "Renames a key, or all keys with a prefix, after showing the planned writes. The keys keep their leases. Up to 63 "
             + "keys and 1 MB move in one transaction; more are all copied and verified before the first is deleted",
-            "etcdctl rename /staging/ /test/ --prefix", MoveCommand.Flags,
-            context => new MoveCommand(context, isRename: true).RunAsync()),
+            "etcdctl rename /staging/ /test/ --prefix", MoveCommand.RenameFlags, MoveCommand.RenameAsync),
     ];
 
     private static CtlCommand Create(string path, string usage, string description, string example,

@@ -41,7 +41,9 @@ internal sealed class WatchReadAhead(long limit)
     }
 
     private static long SizeOf(WatchBatch batch) =>
-        batch.Events.Sum(change => (long)Overhead + change.Pair.Key.Length + change.Pair.Value.Length);
+        batch.Events.Sum(change => SizeOf(change.Pair) + SizeOf(change.Previous));
+
+    private static long SizeOf(EtcdPair? pair) => pair is null ? 0 : (long)Overhead + pair.Key.Length + pair.Value.Length;
 
     private async Task FillAsync(IAsyncEnumerable<WatchBatch> watch, CancellationToken stop)
     {

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Quorate.Admin.Undo;
 
 namespace Quorate.Admin.Exports;
 
@@ -9,6 +10,6 @@ namespace Quorate.Admin.Exports;
 /// <param name="MayDeleteAll">
 /// Whether <c>Deletes</c> is allowed with an empty destination prefix, where it affects all keys in the cluster.
 /// </param>
-/// <param name="WritesLeasedKeys">Whether keys with a lease in the file or in the cluster are written and deleted.</param>
+/// <param name="Leases">What happens to keys with a lease in the file or in the cluster.</param>
 internal sealed record ImportOptions(ByteString? Prefix, ByteString? Destination, bool Deletes, bool MayDeleteAll,
-    bool WritesLeasedKeys);
+    LeasePolicy Leases);

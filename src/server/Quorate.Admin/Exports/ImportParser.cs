@@ -21,6 +21,9 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
 
     private const string Expected = "import reads the output of `etcdctl export` or `etcdctl get -w json`";
 
+    /// <summary>The namespace and the partition of a key of Consul that names none.</summary>
+    private const string ConsulDefault = "default";
+
     private readonly HashSet<string> _pairFields = [];
     private bool _hasValues;
     private ExportSummary? _summary;
@@ -141,7 +144,7 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
             file.Add(ReadPair(isResponse), line);
         }
 
-        // The output of "get -w json" omits empty values, so it looks the same as with --keys-only. If no key has a value,
+        // A response for only the keys has empty values, which some tools print and others omit. If no key has a value,
         // importing the file could therefore erase values that were merely left out.
         Require(_hasValues || file.Count == 0,
             "no key has a value, as after `get --keys-only`; if all values are really empty, use `etcdctl export`");
@@ -149,40 +152,56 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
 
     /// <summary>
     /// Reads the rest of what "consul kv export" prints. Its keys are text and its values base64, and only the field "flags"
-    /// tells it from an array whose values are text. etcd has no place for those flags.
+    /// tells it from an array whose values are text. etcd has no place for those flags. Consul Enterprise adds a namespace and a
+    /// partition, which can be dropped only if all keys have the same.
     /// </summary>
     private void ReadConsulPairs()
     {
         const string Problem = $"expected a JSON object, or the key, flags and value of `consul kv export`; {Expected}";
+        (string Namespace, string Partition)? first = null;
         while (json.Next() is not JsonTokenType.EndArray and var token)
         {
             Require(token == JsonTokenType.StartObject, Problem);
             (int line, var pair) = (json.Line, new KeyValue());
+            (string Namespace, string Partition) place = (ConsulDefault, ConsulDefault);
             _pairFields.Clear();
             while (NextField(_pairFields) is { } name)
             {
-                Require(name is "key" or "flags" or "value", Problem);
-                if (name == "key")
+                switch (name)
                 {
-                    pair.Key = ReadBytes(name, isBase64: false);
-                }
-                else if (name == "value")
-                {
-                    pair.Value = ReadBytes(name, isBase64: true);
-                }
-                else
-                {
-                    json.SkipValue();
+                    case "key":
+                        pair.Key = ReadBytes(name, isBase64: false);
+                        break;
+                    case "value":
+                        pair.Value = ReadBytes(name, isBase64: true);
+                        break;
+                    case "flags":
+                        json.SkipValue();
+                        break;
+                    case "namespace":
+                        place.Namespace = ReadConsulName(name);
+                        break;
+                    case "partition":
+                        place.Partition = ReadConsulName(name);
+                        break;
+                    default:
+                        throw json.Invalid(Problem);
                 }
             }
 
-            Require(_pairFields.Count == 3 && !pair.Key.IsEmpty, Problem);
+            Require(_pairFields.Contains("flags") && _pairFields.Contains("value") && !pair.Key.IsEmpty, Problem);
+            first ??= place;
+            Require(place == first, "the keys are from more than one namespace or partition of Consul, which etcd cannot keep "
+                + "apart; export each by itself");
             file.Add(pair, line);
         }
 
         // An empty array is too little evidence of an export, and with --delete it would erase the prefix.
         Require(file.Count > 0, Problem);
     }
+
+    private string ReadConsulName(string field) =>
+        ReadBytes(field, isBase64: false) is { IsEmpty: false } name ? name.ToStringUtf8() : ConsulDefault;
 
     private KeyValue ReadPair(bool isResponse)
     {
@@ -202,13 +221,13 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
                     pair.Value = ReadLines();
                     break;
                 case "leased":
-                    pair.Lease = ReadBoolean(name) ? UndoStep.ForeignLease : 0;
+                    pair.Lease = ReadBoolean(name) ? PlanStep.ForeignLease : 0;
                     break;
                 case "lease" when isResponse:
                     // Only whether the ID is 0 matters. It is not parsed, because tools that treat numbers as doubles may
                     // have rounded it or given it an exponent.
                     Require(json.Next() is JsonTokenType.Number or JsonTokenType.String, "\"lease\" must be a number");
-                    pair.Lease = json.Text == "0" ? 0 : UndoStep.ForeignLease;
+                    pair.Lease = json.Text == "0" ? 0 : PlanStep.ForeignLease;
                     break;
                 case "create_revision" or "createRevision" or "mod_revision" or "modRevision" or "version" when isResponse:
                     json.SkipValue();
@@ -221,7 +240,7 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
         bool hasValue = _pairFields.Contains("value");
         Require(!pair.Key.IsEmpty, "the key is missing or empty");
         Require(hasValue || isResponse, "the value is missing");
-        _hasValues |= hasValue;
+        _hasValues |= !isResponse || !pair.Value.IsEmpty;
         return pair;
     }
 

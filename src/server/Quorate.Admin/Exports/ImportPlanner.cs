@@ -1,4 +1,3 @@
-using System.Buffers.Binary;
 using System.Runtime.CompilerServices;
 using System.Security.Cryptography;
 using Google.Protobuf;
@@ -14,18 +13,18 @@ namespace Quorate.Admin.Exports;
 /// </summary>
 internal sealed class ImportPlanner
 {
-    /// <summary>The advice if the writes would exceed the cluster's quota or a limit.</summary>
-    public const string SpaceAdvice = "`etcdctl du` shows what uses the space";
+    public const string OtherRequest =
+        "the plan was made for another cluster or with other options, or the file has changed since";
 
     private readonly ImportFile _file;
     private readonly ImportOptions _options;
     private readonly ByteString _source;
     private readonly ByteString _destination;
 
-    /// <summary>
-    /// Whether every imported key either equals the destination prefix or continues with a slash after it, so that the user
-    /// probably means a folder.
-    /// </summary>
+    /// <summary>A hash of the keys and values to import, after their prefix was replaced, and of the options.</summary>
+    private readonly ulong _request;
+
+    /// <summary>Whether every imported key either equals the destination prefix or continues with a slash after it.</summary>
     private readonly bool _isFolder = true;
 
     /// <exception cref="CommandException">The options do not suit the file.</exception>
@@ -47,7 +46,12 @@ internal sealed class ImportPlanner
 
         encoder.Flush();
         hashed.FlushFinalBlock();
-        Digest = BinaryPrimitives.ReadUInt64BigEndian(hash.Hash);
+        _request = PlanDigest.Shorten(hash.Hash) ^ options.Leases.Digest;
+        if (options.Deletes)
+        {
+            // The same keys may lie under a shorter prefix, which has more to delete.
+            _request ^= PlanDigest.OfOption("delete", _destination.Span);
+        }
 
         if (GetValidationError(first) is { } problem)
         {
@@ -62,17 +66,11 @@ internal sealed class ImportPlanner
     public long Count { get; }
 
     /// <summary>
-    /// A hash of the keys and values to import, after their prefix was replaced. It shows whether the file has changed since an
-    /// earlier plan was made.
+    /// The digest of the last plan that was read to its end. It covers the file's keys that are missing or were created after the
+    /// plan's revision, and those that are skipped for a lease in the cluster. So it changes if a key is deleted, or gets or
+    /// loses a lease.
     /// </summary>
-    public ulong Digest { get; }
-
-    /// <summary>
-    /// After planning, a hash of the file's keys that are missing or were created after the revision of the plan, and of those
-    /// that are skipped for a lease in the cluster. Writing the plan, wholly or in part, leaves it as it is. It changes if a key
-    /// is deleted, or gets or loses a lease, which after a compaction leaves no other trace.
-    /// </summary>
-    public string DigestOfMissing { get; private set; } = "";
+    public PlanDigest Digest { get; private set; }
 
     /// <summary>
     /// The prefix of the cluster's keys that are compared with the file. It is the destination prefix, unless that is empty and
@@ -80,35 +78,34 @@ internal sealed class ImportPlanner
     /// </summary>
     public ByteString Scope { get; }
 
-    /// <summary>Says why a step stops the import, in words that follow its key.</summary>
-    public static string DescribeTooLarge(UndoStep step) =>
-        $"with a value of {step.Then?.Value.Length ?? 0} bytes, is too large for a transaction (--max-request-bytes)";
+    /// <summary>The <see cref="PlanDigest.Request"/> of each plan for this file and these options in a cluster.</summary>
+    public ulong RequestIn(ulong clusterId) => _request ^ clusterId;
 
     /// <summary>Returns the steps. Those for keys that were written after an earlier plan are <c>SkipChanged</c>.</summary>
     /// <param name="head">The revision to read at.</param>
     /// <param name="earlier">The revision of a plan that was made earlier, and may be compacted; null to make a new plan.</param>
-    public async IAsyncEnumerable<UndoStep> PlanAsync(LivePrefixClient live, long head, long? earlier,
+    public async IAsyncEnumerable<PlanStep> PlanAsync(LivePrefixClient live, long head, long? earlier,
         [EnumeratorCancellation] CancellationToken cancellation)
     {
         var target = new UndoTargetState(0, ReadPairs().ToAsyncEnumerable())
         {
             IsOfOtherCluster = true,
             WritesWithoutTheirLease = true,
-            OverwritesLeasedKeys = _options.WritesLeasedKeys,
+            OverwritesLeasedKeys = _options.Leases.Writes,
         };
         using var missing = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
-        await foreach (UndoStep step in new UndoPlanner(live, target) { OnCompared = NoteIfMissing }
+        await foreach (PlanStep step in new UndoPlanner(live, target) { OnCompared = NoteIfMissing }
             .PlanAsync(head, cancellation).Where(step => step.Then is not null || _options.Deletes).ConfigureAwait(false))
         {
             yield return step switch
             {
-                _ when IsLeftToItsOwner(step.Then) || IsLeftToItsOwner(step.Now) => step with { Action = UndoAction.SkipLeased },
-                _ when step.Now?.ModRevision > earlier => step with { Action = UndoAction.SkipChanged },
+                _ when IsLeftToItsOwner(step.Then) || IsLeftToItsOwner(step.Now) => step with { Action = PlanAction.SkipLeased },
+                _ when step.Now?.ModRevision > earlier => step with { Action = PlanAction.SkipChanged },
                 _ => step,
             };
         }
 
-        DigestOfMissing = Convert.ToHexStringLower(missing.GetHashAndReset(), 0, sizeof(ulong));
+        Digest = new(RequestIn(live.ClusterId), PlanDigest.Shorten(missing.GetHashAndReset()));
 
         void NoteIfMissing(KeyValue? now, KeyValue? then)
         {
@@ -122,33 +119,31 @@ internal sealed class ImportPlanner
     }
 
     /// <summary>Checks that a plan still holds, by making it again. That also covers the keys that it does not write.</summary>
-    /// <param name="missing">The <see cref="DigestOfMissing"/> of the plan.</param>
+    /// <param name="digest">The <see cref="Digest"/> of the plan.</param>
     /// <exception cref="PlanStoppedException">It does not hold.</exception>
-    public async Task CheckAsync(LivePrefixClient live, long revision, string missing, CancellationToken cancellation)
+    public async Task CheckAsync(LivePrefixClient live, long revision, PlanDigest digest, CancellationToken cancellation)
     {
         long head = (await live.ReadHeadAsync(cancellation).ConfigureAwait(false)).Revision;
-        UndoStep? changed = await PlanAsync(live, head, revision, cancellation)
-            .FirstOrDefaultAsync(step => step.Action == UndoAction.SkipChanged, cancellation).ConfigureAwait(false);
+        if (digest.Request != RequestIn(live.ClusterId))
+        {
+            throw new PlanStoppedException(OtherRequest);
+        }
+
+        PlanStep? changed = await PlanAsync(live, head, revision, cancellation)
+            .FirstOrDefaultAsync(step => step.Action == PlanAction.SkipChanged, cancellation).ConfigureAwait(false);
         if (changed is not null)
         {
             throw PlanStoppedException.At(changed);
         }
 
-        if (DigestOfMissing != missing)
+        if (Digest != digest)
         {
             throw new PlanStoppedException("a key of the file was deleted meanwhile, or has got or lost a lease");
         }
     }
 
     /// <summary>A key with a lease may be the lock or the registration of a running program.</summary>
-    private bool IsLeftToItsOwner(KeyValue? pair) => !_options.WritesLeasedKeys && pair is { Lease: not 0 };
-
-    /// <summary>
-    /// Whether a prefix ends with a letter or a digit while the other one ends with a slash. That is usually a mistake: replacing
-    /// /staging/ with /prod turns /staging/db into /proddb, and --delete would also delete keys under /production/.
-    /// </summary>
-    private static bool LacksSlash(ByteString prefix, ByteString other) =>
-        other.Span.EndsWith("/"u8) && prefix.Span is [.., var last] && char.IsAsciiLetterOrDigit((char)last);
+    private bool IsLeftToItsOwner(KeyValue? pair) => !_options.Leases.Writes && pair is { Lease: not 0 };
 
     private string? GetValidationError(ByteString? firstKey) => _options switch
     {
@@ -157,17 +152,11 @@ internal sealed class ImportPlanner
         { Prefix: not null } when Count == 0 => $"no key in the file begins with {GoText.Quote(_source.Span)}",
         { Prefix: null, Destination: not null } when _file.Prefix is null =>
             "the file does not name its prefix: give the one to replace with --prefix",
-        _ when LacksSlash(_source, _destination) || LacksSlash(_destination, _source) =>
-            $"only one of {GoText.Quote(_source.Span)} and {GoText.Quote(_destination.Span)} ends with a slash: "
-            + "correct --prefix or --dest-prefix",
+        _ when PrefixGuards.FindReplacementMistake(_source, _destination) is { } mistake => mistake,
         _ when firstKey is { IsEmpty: true } => $"the key {GoText.Quote(_source.Span)} would be empty without its prefix",
         { Deletes: true } when _file.IsPartial => "--delete needs all keys, but the file is from a get with a limit or a filter",
         { Deletes: true } when Count == 0 => "--delete refuses a file without keys; `etcdctl del --prefix` empties a prefix",
-        { Deletes: true, MayDeleteAll: false } when _destination.IsEmpty =>
-            "without a prefix, --delete affects all keys in the cluster: give --prefix or --all-keys",
-        { Deletes: true } when _isFolder && LacksSlash(_destination, ByteString.CopyFromUtf8("/")) =>
-            $"--delete would also reach longer names that begin with {GoText.Quote(_destination.Span)}: end --prefix, and any "
-            + "--dest-prefix, with a slash",
+        { Deletes: true } => PrefixGuards.FindDeletionMistake(_destination, _isFolder, _options.MayDeleteAll),
         _ => null,
     };
 

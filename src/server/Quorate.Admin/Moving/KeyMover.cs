@@ -1,5 +1,5 @@
+using System.Runtime.CompilerServices;
 using Google.Protobuf;
-using Quorate.Admin.Exports;
 using Quorate.Admin.Undo;
 using Quorate.Client;
 using Quorate.CommandLine;
@@ -20,94 +20,140 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
 {
     private readonly LivePrefixClient _live = new(client, move.From);
 
-    public KeyMove Move => move;
+    /// <summary>
+    /// Whether a call of <see cref="WriteAsync"/> may repeat one that has done a part of the work, or all of it. A browser sends
+    /// a request again if its connection closes before the response.
+    /// </summary>
+    public bool MayBeRepeated { get; init; }
+
+    /// <param name="report">Gets each step when it is written.</param>
+    public PlanWriter CreateWriter(Action<PlanStep> report) => new(_live, move.Leases.NewTtl, report) { IsStrict = true };
 
     /// <summary>Reads the sources and their destinations. It writes nothing.</summary>
     /// <param name="earlier">The revision of a plan that was made earlier, and may be compacted; null to make a new plan.</param>
     /// <param name="show">Gets each key, in the order of their names.</param>
     /// <exception cref="PlanStoppedException">The keys cannot get these names, or there are none.</exception>
-    public async Task<MovePlan> PlanAsync(long? earlier, Func<MovedKey, Task> show, CancellationToken cancellation)
+    public async Task<(MovePlan Plan, PlanReview Review)> PlanAsync(long? earlier, Func<MovedKey, Task> show,
+        CancellationToken cancellation)
     {
         long head = await ReadHeadAsync(cancellation).ConfigureAwait(false);
-        var plan = new MovePlan(move, _live.ClusterId, earlier > head
-            ? throw new PlanStoppedException($"the cluster has no revision {earlier}: it is at {head}") : earlier ?? head);
-        UndoCapacityCheck capacity = await UndoCapacityCheck.ReadAsync(client, cancellation).ConfigureAwait(false);
+        if (earlier > head)
+        {
+            throw new PlanStoppedException($"the cluster has no revision {earlier}: it is at {head}");
+        }
+
+        await RequireSeparatorsAsync(head, cancellation).ConfigureAwait(false);
+        var plan = new MovePlan(move, _live.ClusterId, earlier ?? head);
+        PlanReview review = await PlanReview.BeginAsync(_live, move.Kind, move.Leases.NewTtl, cancellation).ConfigureAwait(false);
         await foreach (MovedKey key in ReadAsync(head, cancellation).ConfigureAwait(false))
         {
             plan.Add(earlier is { } revision ? Unchanged(key, revision) : key);
             await show(key).ConfigureAwait(false);
-            foreach (UndoStep step in key.Steps(move.IsRename))
+            foreach (PlanStep step in key.Steps)
             {
-                capacity.Add(step);
+                review.Add(step);
             }
         }
 
-        if (plan.Count == 0)
+        if (plan.Count + plan.Skipped == 0)
         {
             throw new PlanStoppedException(
                 $"no key {(move.IsPrefix ? "begins with" : "is named")} {GoText.Quote(move.From.Span)}");
         }
 
-        // A single transaction cannot stop halfway, so the cluster itself may judge it.
-        if (!plan.FitsTransaction && await capacity.FindObstaclesAsync(cancellation).ConfigureAwait(false) is [_, ..] obstacles)
+        return (plan, review);
+    }
+
+    /// <summary>
+    /// Whether the keys that were just found are those of an earlier plan, or what an interrupted rename has left of them.
+    /// </summary>
+    /// <remarks>
+    /// A rename deletes its sources in the order of their names, and only when all are copied. So a source that is missing behind
+    /// one that remains was deleted by somebody else. Only the history tells which sources are missing.
+    /// </remarks>
+    /// <exception cref="PlanStoppedException">The copy of a source that somebody else has deleted remains, or may.</exception>
+    public async Task<bool> ContinuesAsync(MovePlan found, PlanDigest digest, CancellationToken cancellation)
+    {
+        if (found.Digest == digest)
         {
-            string[] order = move.IsRename ? ["The old keys are deleted only after all are copied."] : [];
-            plan.Obstacles = [.. obstacles, .. order, $"{ImportPlanner.SpaceAdvice}."];
+            return true;
         }
 
-        return plan;
+        if (!move.IsRename || found.Copied < found.Count || found.Digest.Request != digest.Request)
+        {
+            return false;
+        }
+
+        if (!await _live.HasAsync(found.Revision, cancellation).ConfigureAwait(false))
+        {
+            throw new PlanStoppedException($"keys of the plan are gone, and revision {found.Revision} is compacted, so the "
+                + "new name may have copies of keys that somebody else has deleted. Check that, and make a new plan");
+        }
+
+        var whole = new MovePlan(move, _live.ClusterId, found.Revision);
+        bool isBehindRemaining = false;
+        await foreach ((MovedKey key, KeyValue? source) in ReadPastAsync(found.Revision, cancellation).ConfigureAwait(false))
+        {
+            if (source is null && isBehindRemaining && key.Now is { } copy)
+            {
+                throw PlanStoppedException.AtCopyOfDeleted(key.Source, copy);
+            }
+
+            isBehindRemaining |= source is not null;
+            whole.Add(key);
+        }
+
+        return whole.Digest == digest && (found.Count > 0 || whole.Copied == whole.Count);
     }
 
     /// <summary>Writes a plan. Returns false, without a write, if it does not fit into the one transaction asked for.</summary>
     /// <param name="revision">The revision of the plan.</param>
     /// <param name="digest">Its <see cref="MovePlan.Digest"/>.</param>
-    /// <param name="report">Gets each step when it is written.</param>
+    /// <param name="writer">From <see cref="CreateWriter"/>.</param>
     /// <exception cref="PlanStoppedException">A key is no longer as the plan showed it.</exception>
-    public async Task<bool> WriteAsync(long revision, string digest, bool isAtOnce, Action<UndoStep> report,
+    public async Task<bool> WriteAsync(long revision, PlanDigest digest, bool isAtOnce, PlanWriter writer,
         CancellationToken cancellation)
     {
-        List<UndoStep> steps = [];
+        List<PlanStep> steps = [];
         long head = await ReadHeadAsync(cancellation).ConfigureAwait(false);
         var found = new MovePlan(move, _live.ClusterId, revision);
         await foreach (MovedKey key in ReadAsync(head, cancellation).ConfigureAwait(false))
         {
             found.Add(Unchanged(key, revision));
-            steps.AddRange(isAtOnce && found.FitsTransaction
-                ? key.Steps(move.IsRename).Select(step => step.WithoutOldValues()) : []);
+            if (isAtOnce && found.FitsTransaction && !key.IsSkipped)
+            {
+                steps.AddRange(key.Steps.Select(step => step.WithoutOldValues()));
+            }
         }
 
-        if (found.Count == 0 && await IsRenamedAsync(revision, cancellation).ConfigureAwait(false))
+        Require(found.Digest == digest
+            || (MayBeRepeated && await ContinuesAsync(found, digest, cancellation).ConfigureAwait(false)));
+        if (found.Obstacles().FirstOrDefault() is { } obstacle)
+        {
+            throw new PlanStoppedException(obstacle);
+        }
+
+        if (found.Count == 0)
         {
             return true;
         }
 
-        Require(found.Continues(digest));
-        var writer = new UndoWriter(_live, newLeaseTtl: null, report) { IsStrict = true };
         if (isAtOnce)
         {
-            Compare? noNewKey = !move.IsPrefix ? null : new()
-            {
-                Key = _live.Range.Key,
-                RangeEnd = _live.Range.End,
-                Target = Compare.Types.CompareTarget.Mod,
-                Result = Compare.Types.CompareResult.Less,
-                ModRevision = revision + 1,
-            };
             return found.FitsTransaction
-                && await writer.TryWriteAtOnceAsync([.. steps], noNewKey, cancellation).ConfigureAwait(false);
+                && await writer.TryWriteAtOnceAsync([.. steps], NoNewSource(revision), cancellation).ConfigureAwait(false);
         }
 
-        await writer.WriteAsync(ReadAsync(head, cancellation).Where(key => !Unchanged(key, revision).IsCopied)
-            .Select(key => key.Copy), cancellation).ConfigureAwait(false);
+        var copied = new MovePlan(move, _live.ClusterId, revision);
+        await writer.WriteAsync(ReadCopiesAsync(copied, head, cancellation), cancellation).ConfigureAwait(false);
         if (move.IsRename)
         {
-            head = await ReadHeadAsync(cancellation).ConfigureAwait(false);
-            IAsyncEnumerable<UndoStep> deletions = ReadAsync(head, cancellation)
-                .Select(key => Unchanged(key, revision).IsCopied ? key.Deletion : throw PlanStoppedException.At(key.Copy));
-
-            // The first enumeration verifies all copies, and the second one deletes their sources.
-            Require(await deletions.LongCountAsync(cancellation).ConfigureAwait(false) == found.Count);
-            await writer.WriteAsync(deletions, cancellation).ConfigureAwait(false);
+            await DeleteSourcesAsync(found, head, writer, cancellation).ConfigureAwait(false);
+        }
+        else
+        {
+            // A lease that has come or gone meanwhile changes which keys are skipped.
+            Require(copied.Digest == found.Digest);
         }
 
         return true;
@@ -134,12 +180,93 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
     }
 
     /// <summary>
-    /// Whether the sources, which are all gone, have their copies. A browser sends a request again if its connection closes
-    /// before the response, and the first request may have done the work.
+    /// Refuses prefixes whose last separator seems to be missing. They stay literal otherwise, because app.v1. is a good prefix.
     /// </summary>
-    private async Task<bool> IsRenamedAsync(long revision, CancellationToken cancellation) => move.IsRename
-        && await _live.HasAsync(revision, cancellation).ConfigureAwait(false)
-        && await ReadAsync(revision, cancellation).AllAsync(key => key.IsCopied, cancellation).ConfigureAwait(false);
+    private async Task RequireSeparatorsAsync(long head, CancellationToken cancellation)
+    {
+        if (!move.IsPrefix || move.From.Span.EndsWith(move.Separator.Span))
+        {
+            return;
+        }
+
+        KeyMove corrected = move.WithSeparators();
+        string from = GoText.Quote(move.From.Span);
+        (_, long inFolder, long longer) = await _live.CountAsync(move.Separator, head, cancellation).ConfigureAwait(false);
+        if (inFolder > 0 && move.To.Span.StartsWith(move.From.Span) && !corrected.To.Span.StartsWith(corrected.From.Span))
+        {
+            throw new MissingSeparatorException($"the new names would still begin with {from}", corrected);
+        }
+
+        if (inFolder > 0 && longer > 0)
+        {
+            throw new MissingSeparatorException(
+                $"the prefix {from} also matches {ValueText.Keys(longer)} with a longer name beside that folder", corrected);
+        }
+    }
+
+    /// <summary>The condition that a rename leaves no key behind under its old prefix; null for other requests.</summary>
+    private Compare? NoNewSource(long revision) => move is not { IsPrefix: true, IsRename: true } ? null : new()
+    {
+        Key = _live.Range.Key,
+        RangeEnd = _live.Range.End,
+        Target = Compare.Types.CompareTarget.Mod,
+        Result = Compare.Types.CompareResult.Less,
+        ModRevision = revision + 1,
+    };
+
+    /// <summary>Returns the steps for the copies that are still missing, and adds all keys to a plan.</summary>
+    private async IAsyncEnumerable<PlanStep> ReadCopiesAsync(MovePlan seen, long head,
+        [EnumeratorCancellation] CancellationToken cancellation)
+    {
+        await foreach (MovedKey key in ReadAsync(head, cancellation).ConfigureAwait(false))
+        {
+            seen.Add(Unchanged(key, seen.Revision));
+            if (key is { IsSkipped: false, IsCopied: false })
+            {
+                yield return key.Copy;
+            }
+        }
+    }
+
+    /// <param name="copiedAt">The revision at which the sources were read for their copies.</param>
+    private async Task DeleteSourcesAsync(MovePlan plan, long copiedAt, PlanWriter writer, CancellationToken cancellation)
+    {
+        long head = await ReadHeadAsync(cancellation).ConfigureAwait(false);
+        IAsyncEnumerable<PlanStep> deletions = ReadAsync(head, cancellation).Select(VerifiedDeletion);
+
+        // The first enumeration verifies all copies, and the second one deletes their sources.
+        long deleted = 0;
+        if (await deletions.LongCountAsync(cancellation).ConfigureAwait(false) == plan.Count)
+        {
+            await writer.WriteAsync(deletions.Select(step =>
+            {
+                deleted++;
+                return step;
+            }), cancellation).ConfigureAwait(false);
+
+            // After a compaction, the second enumeration reads a later revision, which may lack a source.
+            Require(deleted == plan.Count);
+            return;
+        }
+
+        await foreach ((MovedKey key, KeyValue? source) in ReadPastAsync(copiedAt, cancellation).ConfigureAwait(false))
+        {
+            if (source is null && key.Now is { } copy)
+            {
+                throw PlanStoppedException.AtCopyOfDeleted(key.Source, copy);
+            }
+        }
+
+        throw PlanStoppedException.Changed();
+
+        PlanStep VerifiedDeletion(MovedKey key) =>
+            Unchanged(key, plan.Revision).IsCopied ? key.Deletion : throw PlanStoppedException.At(key.Copy);
+    }
+
+    /// <summary>Reads the keys at an earlier revision, each with its source as it is now.</summary>
+    private IAsyncEnumerable<(MovedKey Item, KeyValue? Now)> ReadPastAsync(long revision, CancellationToken cancellation) =>
+        _live.LookUpAsync(ReadAsync(revision, cancellation), key => key.Source.Key, key => key.Source.CalculateSize(),
+            cancellation);
 
     private async Task<long> ReadHeadAsync(CancellationToken cancellation) =>
         (await _live.ReadHeadAsync(cancellation).ConfigureAwait(false)).Revision;
@@ -150,7 +277,7 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
         IAsyncEnumerable<KeyValue> sources = _live.ReadAsync(revision, mayAdvance: true, cancellation, isExact: !move.IsPrefix);
         return _live.LookUpAsync(sources.Select(source => (Source: source, Then: DestinationOf(source))), each => each.Then.Key,
             each => each.Then.CalculateSize(), cancellation)
-            .Select(each => new MovedKey(each.Item.Source, each.Now, each.Item.Then));
+            .Select(each => new MovedKey(move, each.Item.Source, each.Now, each.Item.Then));
     }
 
     private KeyValue DestinationOf(KeyValue source)
@@ -161,6 +288,6 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
         return move.IsPrefix && key.Span.StartsWith(move.From.Span)
             ? throw new PlanStoppedException($"the new name of {GoText.Quote(source.Key.Span)} would still begin with "
                 + $"{GoText.Quote(move.From.Span)}. Choose another name")
-            : new KeyValue { Key = key, Value = source.Value, Lease = move.IsRename ? source.Lease : 0 };
+            : new KeyValue { Key = key, Value = source.Value, Lease = source.Lease };
     }
 }

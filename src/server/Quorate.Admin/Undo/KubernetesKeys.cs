@@ -11,13 +11,11 @@ internal static class KubernetesKeys
         + "kube-scheduler and the operators of these objects on all hosts, and start them again afterwards. Otherwise they may "
         + "delete or replace objects that are not complete yet. The API servers can keep running.";
 
-    public const string Warning = "These keys belong to Kubernetes. " + Advice;
-
     /// <summary>
     /// Whether a step concerns a Kubernetes object, judging by the key prefix /registry or by the value. An API server with
     /// another --etcd-prefix can be recognized only by its values.
     /// </summary>
-    public static bool Contain(UndoStep step) =>
+    public static bool Contain(PlanStep step) =>
         step.Key.Span.StartsWith("/registry/"u8) || IsStoredObject((step.Then ?? step.Now)!.Value.Span);
 
     /// <summary>

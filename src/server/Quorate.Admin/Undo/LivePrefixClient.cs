@@ -73,12 +73,13 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     /// Whether to continue if the revision is compacted, by reading each remaining page at the revision that is current then.
     /// </param>
     /// <param name="isExact">Whether to read only the key that equals the prefix.</param>
+    /// <param name="keysOnly">Whether to leave out the values.</param>
     /// <exception cref="EtcdCompactedException">The revision is compacted, and <c>mayAdvance</c> is false.</exception>
     public async IAsyncEnumerable<KeyValue> ReadAsync(long revision, bool mayAdvance,
-        [EnumeratorCancellation] CancellationToken cancellation, bool isExact = false)
+        [EnumeratorCancellation] CancellationToken cancellation, bool isExact = false, bool keysOnly = false)
     {
         ByteString end = isExact ? ByteString.Empty : Range.End;
-        var request = new RangeRequest { Key = Range.Key, RangeEnd = end, Revision = revision, Limit = 1 };
+        var request = new RangeRequest { Key = Range.Key, RangeEnd = end, Revision = revision, Limit = 1, KeysOnly = keysOnly };
         var range = new NarrowingRange(request, prefix.Length);
         while (true)
         {
@@ -108,6 +109,26 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
                 request.Limit = Math.Clamp(request.Limit * PageBytes / page.CalculateSize(), 1,
                     Math.Min(2 * request.Limit, MaxPageKeys));
             }
+        }
+    }
+
+    /// <summary>
+    /// Counts the keys at a revision: all of them, those that continue the prefix with a separator, and those that continue it
+    /// otherwise. For /app/v1, these are /app/v1/db and /app/v10/db.
+    /// </summary>
+    public async Task<(long All, long InFolder, long Longer)> CountAsync(ByteString separator, long revision,
+        CancellationToken cancellation)
+    {
+        long all = await CountAsync(Range.Key, Range.End).ConfigureAwait(false);
+        KeyRange folder = KeyRange.Prefix((byte[])[.. prefix.Span, .. separator.Span]);
+        long inFolder = await CountAsync(folder.Key, folder.End).ConfigureAwait(false);
+        long exact = await CountAsync(Range.Key, ByteString.Empty).ConfigureAwait(false);
+        return (all, inFolder, all - inFolder - exact);
+
+        async Task<long> CountAsync(ByteString key, ByteString end)
+        {
+            var request = new RangeRequest { Key = key, RangeEnd = end, Revision = revision, CountOnly = true };
+            return (await RangeAsync(request, cancellation).ConfigureAwait(false)).Count;
         }
     }
 
@@ -155,12 +176,17 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     /// Commits a transaction, and repeats it if the response is lost. That is safe only if the transaction merely reads, or if
     /// its own writes make its conditions fail, so that it cannot take effect twice.
     /// </summary>
-    public async Task<TxnResponse> CommitAsync(TxnRequest request, CancellationToken cancellation)
+    /// <returns>The response, and whether the request was sent more than once.</returns>
+    public async Task<(TxnResponse Response, bool WasRepeated)> CommitAsync(TxnRequest request, CancellationToken cancellation)
     {
-        TxnResponse response = await RepeatAsync(() =>
-            client.CallAsync(request, EtcdClient.StartTxn, isRead: true, cancellation), cancellation).ConfigureAwait(false);
+        int sent = 0;
+        TxnResponse response = await RepeatAsync(() => client.CallAsync(request, (calls, options, message) =>
+        {
+            sent++;
+            return EtcdClient.StartTxn(calls, options, message);
+        }, isRead: true, cancellation), cancellation).ConfigureAwait(false);
         NoteHeader(response.Header);
-        return response;
+        return (response, sent > 1);
     }
 
     /// <summary>Whether a lease exists and has not expired.</summary>
@@ -202,7 +228,7 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
             read.Success.AddRange(keys.Take(_maxReads).Select(key => new RequestOp { RequestRange = new() { Key = key } }));
             try
             {
-                return await CommitAsync(read, cancellation).ConfigureAwait(false);
+                return (await CommitAsync(read, cancellation).ConfigureAwait(false)).Response;
             }
             catch (EtcdException error) when (read.Success.Count > 1 && (error.Code == StatusCode.ResourceExhausted
                 || error.Kind is EtcdErrorKind.TooManyOperations or EtcdErrorKind.RequestIsTooLarge))

@@ -1,4 +1,3 @@
-using Google.Protobuf;
 using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Admin.Undo;
@@ -6,7 +5,7 @@ namespace Quorate.Admin.Undo;
 /// <summary>
 /// Keeps the planned writes of an undo or an import in a temporary file between showing and writing them. That guarantees that
 /// exactly the steps that the user has seen are written, even if they do not fit into memory, or if the cluster compacts the old
-/// values meanwhile. Of a key's present state only the revision is kept, because the write needs nothing else for its condition.
+/// values meanwhile. A key's present value is left out, because the condition of its write needs only its revision.
 /// </summary>
 internal sealed class PlanFile : IDisposable
 {
@@ -17,25 +16,19 @@ internal sealed class PlanFile : IDisposable
 
     public long Count => _puts.Count + _deletions.Count + _kubernetesDeletions.Count;
 
-    /// <summary>The number of steps whose keys belong to Kubernetes.</summary>
-    public long KubernetesCount { get; private set; }
-
-    /// <summary>The key of the first step that was added for a Kubernetes object; null if there is none.</summary>
-    public ByteString? FirstKubernetesKey { get; private set; }
-
-    public void Add(UndoStep step)
+    public void Add(PlanStep step)
     {
-        List<(long Created, long Offset)> deletions = _deletions;
-        if (KubernetesKeys.Contain(step))
+        List<(long Created, long Offset)> group = step.Then is null ? _deletions : _puts;
+        PlanStep stored = step.WithoutOldValues();
+        if (step.Then is null && KubernetesKeys.Contain(step))
         {
-            KubernetesCount++;
-            FirstKubernetesKey ??= step.Key;
-            deletions = _kubernetesDeletions;
+            // Outside /registry/, only its value tells the review and the writer that this is a Kubernetes object.
+            group = _kubernetesDeletions;
+            stored = step;
         }
 
-        (step.Then is null ? deletions : _puts).Add(((step.Then ?? step.Now)!.CreateRevision, _file.Position));
-        var now = new KeyValue { Key = step.Now?.Key ?? ByteString.Empty, ModRevision = step.Now?.ModRevision ?? 0 };
-        _file.Write(now, (int)step.Action);
+        group.Add(((step.Then ?? step.Now)!.CreateRevision, _file.Position));
+        _file.Write(stored.Now ?? new KeyValue(), (int)step.Action);
         _file.Write(step.Then ?? new KeyValue(), step.HasLeaseEnded ? 1 : 0);
     }
 
@@ -44,7 +37,7 @@ internal sealed class PlanFile : IDisposable
     /// owns. Deletions come first, to make room in a prefix whose number of keys is limited. Only those of Kubernetes objects
     /// come last, because the garbage collector of Kubernetes would delete an object that still refers to a deleted owner.
     /// </summary>
-    public IEnumerable<UndoStep> Read()
+    public IEnumerable<PlanStep> Read()
     {
         _puts.Sort();
         _deletions.Sort();
@@ -54,7 +47,7 @@ internal sealed class PlanFile : IDisposable
             _file.Position = offset;
             (KeyValue now, int action) = _file.Read();
             (KeyValue then, int hasLeaseEnded) = _file.Read();
-            yield return new UndoStep((UndoAction)action, IfExists(now), IfExists(then), hasLeaseEnded == 1);
+            yield return new PlanStep((PlanAction)action, IfExists(now), IfExists(then), hasLeaseEnded == 1);
         }
     }
 

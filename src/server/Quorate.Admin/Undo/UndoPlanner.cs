@@ -19,7 +19,7 @@ internal sealed class UndoPlanner(LivePrefixClient live, UndoTargetState target)
     /// <param name="revision">The current revision of the cluster.</param>
     /// <exception cref="Client.EtcdCompactedException">A revision of the target was compacted.</exception>
     /// <exception cref="OtherClusterException">The cluster has never been in the state of the target.</exception>
-    public async IAsyncEnumerable<UndoStep> PlanAsync(long revision, [EnumeratorCancellation] CancellationToken cancellation)
+    public async IAsyncEnumerable<PlanStep> PlanAsync(long revision, [EnumeratorCancellation] CancellationToken cancellation)
     {
         // If the given revision is compacted meanwhile, the present state may be read at a later one. That is safe because each
         // step is written only if its own key still has the revision that was read here.
@@ -64,7 +64,7 @@ internal sealed class UndoPlanner(LivePrefixClient live, UndoTargetState target)
         }
     }
 
-    private async ValueTask<UndoStep?> StepAsync(KeyValue? now, KeyValue? then, bool isChangedLater,
+    private async ValueTask<PlanStep?> StepAsync(KeyValue? now, KeyValue? then, bool isChangedLater,
         CancellationToken cancellation)
     {
         bool hasEnded = then is { Lease: not 0 } && then.Lease != now?.Lease
@@ -76,15 +76,15 @@ internal sealed class UndoPlanner(LivePrefixClient live, UndoTargetState target)
             return null;
         }
 
-        return new UndoStep((now, then) switch
+        return new PlanStep((now, then) switch
         {
-            _ when isChangedLater => UndoAction.SkipChanged,
-            ({ Lease: not 0 }, _) when !target.OverwritesLeasedKeys => UndoAction.SkipLeased,
-            (null, _) when !hasEnded && IsOfLock(then!) && !target.OverwritesLeasedKeys => UndoAction.SkipLeased,
-            _ when hasEnded && !target.WritesWithoutTheirLease => UndoAction.SkipLeaseEnded,
-            (null, _) => UndoAction.Create,
-            (_, null) => UndoAction.Delete,
-            _ => UndoAction.Update,
+            _ when isChangedLater => PlanAction.SkipChanged,
+            ({ Lease: not 0 }, _) when !target.OverwritesLeasedKeys => PlanAction.SkipLeased,
+            (null, _) when !hasEnded && IsOfLock(then!) && !target.OverwritesLeasedKeys => PlanAction.SkipLeased,
+            _ when hasEnded && !target.WritesWithoutTheirLease => PlanAction.SkipLeaseEnded,
+            (null, _) => PlanAction.Create,
+            (_, null) => PlanAction.Delete,
+            _ => PlanAction.Update,
         }, now, then, hasEnded);
     }
 

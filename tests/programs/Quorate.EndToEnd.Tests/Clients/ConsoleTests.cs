@@ -24,7 +24,7 @@ public sealed class ConsoleTests
             $"add m-voter http://{cluster.Members[0].Host.Address}:2381 voter {NoOtherSite}", "remove m-voter",
             $"add m-learner {Host.Loopback().PeerUrl} learner --quota-backend-bytes=104857600", "promote m-learner",
             "lowestQuota m-learner", "remove m-learner",
-            "columns", "fullDatabase", $"killed {cluster.Members[2].Program!.Id}", "slowCalls m3",
+            "columns", "stuckMove", "fullDatabase", $"killed {cluster.Members[2].Program!.Id}", "slowCalls m3",
             $"replace m3 m3 {Host.Loopback().PeerUrl} down {NoOtherSite}",
             $"replace m2 m4 {Host.Loopback().PeerUrl} up {NoOtherSite}");
     }
@@ -37,7 +37,7 @@ public sealed class ConsoleTests
         await ConsoleBrowser.RequireAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--max-request-bytes=12000000");
         string printed = await RunAsync(cluster, "quietLog", "edit", "history", "values", "text", "deletion", "links", "keyboard",
-            "watch", "recent", "leases", "limits", "sizes", "load", "commands",
+            "oldRevision", "watch", "busyWatch", "troubledWatch", "recent", "leases", "limits", "sizes", "load", "commands",
             "widths", "themes", "delivery", "otherSite", "firstView",
             "undo", "refusedUndo", "afterCompaction", "slowTree", "phoneTree", "unknownAuthor", "foreignNames", "secondVoter");
         TestContext.Current.TestOutputHelper?.WriteLine(printed);
@@ -57,8 +57,9 @@ public sealed class ConsoleTests
     public async Task Every_page_shows_each_failed_request_and_outlasts_its_token()
     {
         await ConsoleBrowser.RequireAsync();
-        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--bcrypt-cost=4");
-        await RunAsync(cluster, "enableAuthentication member", "everyFailure", "differences");
+        await using TestCluster cluster =
+            await TestCluster.StartAsync([Programs.Etcd], "--bcrypt-cost=4", "--quota-backend-bytes=40000000");
+        await RunAsync(cluster, "enableAuthentication member", "everyFailure", "differences", "quotaShare");
     }
 
     [Fact]

@@ -173,7 +173,17 @@ export async function truthfulPages() {
     await page.getByText(`Nothing was changed from revision ${first} to ${last}.`).waitFor();
     await visit(page, 'changes?prefix=/w/truth/&until=2001-01-01');
     await page.getByText(/has no times before|records no times/).waitFor();
-    await page.getByLabel('Until').fill('');
+    for (const [since, expected] of Object.entries({
+        [`%20${last}%20`]: `Nothing was changed from revision ${last} `,
+        '10m': /Nothing was changed|records no times/,
+        '-1h30m': /Nothing was changed|records no times/,
+        '41,': /neither a revision nor a time|records no times/,
+    })) {
+        await visit(page, `changes?prefix=/w/truth/&since=${since}`);
+        await page.getByText(expected).waitFor();
+    }
+
+    await page.getByLabel('Since').fill('');
     await button(page, 'Show').click();
     await page.getByText('Nothing was changed').waitFor();
     await put('/w/truth/key', '1');
@@ -198,7 +208,8 @@ export async function truthfulPages() {
     await call('/v3/auth/role/add', { name: 'twice' });
     await call('/v3/auth/role/grant', { name: 'twice', perm: { key: base64('/t/') } });
     await call('/v3/auth/role/grant', { name: 'twice', perm: { permType: 'READWRITE', ...keysOf('/t/') } });
-    await visit(page, 'users');
+    await visit(page, 'users?user=unknown&key=/t/');
+    await page.getByText('The access of unknown is not known').waitFor();
     await button(row(page, 'twice'), 'Grant keys').click();
     await page.getByLabel('Key or prefix').fill('/t/');
     await button(page, 'Grant').click();
@@ -248,7 +259,7 @@ export async function differences() {
     assert.match(long, /^− {"a": 1,\n\+ {"a": 2,\n[^]*… 5,994 unchanged lines\n[^]*− ↪ {2}"z": 1}\n\+ ↪ {2}"z": 2}\n/);
     assert.match(spaced, /^− {"a":1}\n\+ { "a": 1 }\n/);
     assert.match(repeated, /^− {"a":1,"a":2}\n/);
-    assert.match(other, /4,000 lines not shown$/);
+    assert.match(other, /^… the comparison is cut[^]*4,001 lines not shown$/);
 
     // These texts are too short to be folded.
     let seed = 1;

@@ -73,6 +73,33 @@ export async function history() {
   assert.equal(await items.count(), 2);
 }
 
+/** The page of an old revision restores that one. Each page of the key keeps its separator, which decides what is exported. */
+export async function oldRevision() {
+  const [good, bad] = [await put('app.db.pool', 'good'), await put('app.db.pool', 'bad')];
+  await put('app.other', '');
+  const page = await open(`key?key=app.db.pool&revision=${good}&separator=.`);
+  const restorable = page.locator('.history li', { has: button(page, 'Restore') });
+  await restorable.waitFor();
+  assert.deepEqual(await restorable.getByRole('link').allTextContents(), [`Revision ${good}`]);
+  await button(page, 'Restore this value').click();
+  await button(page.getByRole('dialog'), 'Restore').click();
+  await page.locator('.history li', { hasText: `Revision ${bad + 2}` }).waitFor();
+  await value(page, 'good').waitFor();
+
+  await button(page, 'Edit').click();
+  await page.getByLabel('Value').fill('better');
+  await button(page, 'Save').click();
+  await value(page, 'better').waitFor();
+  await button(page, 'Export its folder').click();
+  await page.getByText('Exported 1 key ').waitFor();
+
+  const filtered = await open('keys?prefix=app.&filter=pool');
+  await button(filtered, 'Export').click();
+  await filtered.getByText('not only those that have “pool”').waitFor();
+  await button(filtered.getByRole('dialog'), 'Export').click();
+  await filtered.getByText('Exported 2 keys').waitFor();
+}
+
 /** The page detects the format of each value and displays it accordingly. */
 export async function values() {
   const field = (number, bytes) => Buffer.concat([Buffer.from([(number << 3) | 2, bytes.length]), Buffer.from(bytes)]);

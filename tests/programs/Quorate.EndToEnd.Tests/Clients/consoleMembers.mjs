@@ -4,7 +4,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { kill } from 'node:process';
-import { base, button, call, env, open, picture, row } from './consoleBrowser.mjs';
+import { base, button, call, env, open, picture, put, row } from './consoleBrowser.mjs';
+import { openAs, visit } from './consoleWork.mjs';
 
 /** Starts a command in an empty directory, and kills it when this script exits. */
 export function start(command) {
@@ -97,8 +98,12 @@ export async function replace(old, name, url, state, flag) {
     }
 
     await button(row(page, old), 'Replace').click();
+    const urls = () => Promise.all(['Peer URL', 'Client URL'].map((label) => page.getByLabel(label).inputValue()));
+    const { peerURLs, clientURLs } = (await call('/v3/cluster/member/list', {})).members.find((each) => each.name === old);
+    assert.deepEqual(await urls(), state === 'down' ? [...peerURLs, ...clientURLs] : ['', '']);
     await page.getByLabel('Name of the new member').fill(name);
     await page.getByLabel('Peer URL').fill(url);
+    assert.deepEqual(await urls(), [url, '']);
     await button(page.getByRole('dialog'), 'Replace').click();
     await page.getByText(`Waiting for ${name} to start.`).waitFor();
     assert.deepEqual(await names(), state === 'down' ? others : [...others, old].sort());
@@ -148,6 +153,44 @@ export async function columns() {
     await call('/v3/maintenance/alarm', { action: 'DEACTIVATE', ...alarm });
     await shows('m1', 'Alarms', /^$/);
     await shows('m2', 'Latency', /^\d+\.\d ms$/);
+}
+
+/** A move of the leadership that gets no response is announced, and given up. */
+export async function stuckMove() {
+    const page = await open('members', { prepare: (each) => each.clock.install() });
+    const held = new Promise((resolve) => page.route('**/console/relay', resolve));
+    await button(page, 'Make leader').first().click();
+    await held;
+    await page.clock.fastForward(2000);
+    await page.getByText('Waiting for the cluster.').waitFor();
+    const ended = page.waitForEvent('requestfailed', (request) => request.url().endsWith('/relay'));
+    await page.clock.fastForward(15_000);
+    await page.getByText('The move of the leadership has timed out. The change may still take effect').waitFor();
+    await ended;
+}
+
+/** Space that a compaction has freed inside the file counts towards the quota on neither page. */
+export async function quotaShare() {
+    let revision;
+    for (let round = 0; round < 10; round++) {
+        revision = await put('/w/share', 'v'.repeat(1e6));
+    }
+
+    await call('/v3/kv/compaction', { revision, physical: true });
+    const sizes = await openAs('root', 'sizes');
+    const members = await openAs('root', 'members');
+    const shareIn = async (page, pattern) => pattern.exec(await page.getByText(pattern).textContent())[1];
+
+    // The file has a quarter of the quota. Its pages are freed in the background, and then only half of it counts.
+    for (let attempt = 1; ; attempt++) {
+        const shares = [await shareIn(sizes, /^(\d+) % of 40/), await shareIn(members, /^(\d+) % of the quota/)];
+        if (shares[0] < 25 && shares[0] === shares[1]) {
+            return;
+        }
+
+        assert.ok(attempt < 300, `the shares are ${shares}`);
+        await visit(sizes, `sizes?attempt=${attempt}`);
+    }
 }
 
 /** Waits until a member is shown as running, and removes it. */

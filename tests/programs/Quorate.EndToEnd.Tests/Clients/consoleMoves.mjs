@@ -19,14 +19,16 @@ async function inFolder(work) {
     await work(folder).finally(() => rmSync(folder, { recursive: true }));
 }
 
-/** A rename keeps the lease and a copy has none. Nothing is overwritten without consent, or after a concurrent change. */
+/** A rename keeps the lease and a copy does not. Nothing is overwritten without consent, or after a concurrent change. */
 export async function moveKey() {
     const lease = await grant();
     await putAll({ '/w/one/\xff': MARKUP }, lease);
     await putAll({ '/w/one/taken': `old ${MARKUP}` });
     const page = await openAs('ann', `key?key=~${Buffer.from('/w/one/').toString('hex')}ff`);
     const dialog = await plan(page, 'Rename…', '/w/one/taken');
-    await dialog.getByText(`now: old ${MARKUP}`).waitFor();
+    await dialog.getByText(`old ${MARKUP} → ${MARKUP}`).waitFor();
+    await button(dialog, 'Compare').click();
+    assert.equal(await dialog.locator('.diff').textContent(), `− old ${MARKUP}\n+ ${MARKUP}\n`);
     assert.ok(await button(dialog, 'Rename').isDisabled());
     await dialog.getByLabel('Overwrite 1 existing key').check();
     await put('/w/one/taken', 'theirs');
@@ -42,12 +44,15 @@ export async function moveKey() {
     assert.deepEqual(await stored('/w/one/'), renamed);
     await putAll({ '/w/one/\xff': MARKUP }, lease);
     await putAll({ '/w/one/\xfe\xc3\xbc': 'other' });
-    runAsUser(`${await shownCommand(page, 'rename')} --yes`);
+    runAsUser(`${await shownCommand(page, 'rename')} --yes --overwrite`);
     assert.deepEqual(await stored('/w/one/'), renamed);
 
     await page.getByRole('heading', { name: '\\xfe' }).waitFor();
     await plan(page, 'Copy to…', '/w/one/copy');
-    await dialog.getByText('Their copies have none').waitFor();
+    await dialog.getByText('The key or its destination has a lease.').waitFor();
+    await dialog.getByLabel('Leased keys').selectOption('make permanent');
+    await button(dialog, 'Show the plan').click();
+    await dialog.getByText('1 key will be made permanent').waitFor();
     await answer(page, 'Copy', 'Copied 1 key.');
     assert.deepEqual(await stored('/w/one/'), { ...renamed, copy: MARKUP });
 
@@ -79,6 +84,11 @@ export async function moveFolder() {
     }
 
     await visit(page, 'keys?prefix=/w/staging/');
+    await (await plan(page, 'Copy to…', '/w/test/')).locator('li', { hasText: /^skip.*lockit has a lease/ }).waitFor();
+    await answer(page, 'Copy', 'Copied 3 keys. Skipped 1 key for a lease.');
+    assert.deepEqual(await stored('/w/test/'), content);
+
+    await visit(page, 'keys?prefix=/w/staging/');
     await page.getByRole('link', { name: 'lock', exact: true }).waitFor();
     const changes = [() => put('/w/staging/new', ''), () => call('/v3/kv/deleterange', { key: base64('/w/staging/new') })];
     for (const change of changes) {
@@ -90,7 +100,7 @@ export async function moveFolder() {
 
     const before = await put('/w/other', '');
     await (await plan(page, 'Rename…', '/w/prod/')).getByLabel('Overwrite 1 existing key').check();
-    await dialog.getByText('Overwritten keys that lose their lease: 1.').waitFor();
+    await dialog.getByText('1 key will be made permanent, as under the old name, in spite of a lease').waitFor();
     await picture(page, 'rename', 560);
     await answer(page, 'Rename', 'Renamed 4 keys.');
     assert.deepEqual([await stored('/w/staging/'), await stored('/w/prod/')], [{}, { ...content, lock: `@${lease}`, own: '1' }]);
@@ -135,7 +145,7 @@ export async function moveLargeFolder() {
 
     // These keys would fit one transaction with the usual limit.
     await visit(page, 'keys?prefix=/w/to/000');
-    await putAll(numbered('/w/to/000', 20, 'v'));
+    await putAll({ ...numbered('/w/to/000', 20, 'v'), ...numbered('/w/to/', 10, 'v') });
     await (await plan(page, 'Copy to…', '/w/few/x')).getByText('This is one transaction').waitFor();
     await button(dialog, 'Copy').click();
     await dialog.getByText('This takes several transactions').waitFor();
@@ -188,7 +198,7 @@ export const importFile = () =>
         await page.getByRole('link', { name: 'Undo this import' }).click();
         await button(page, 'Undo').click();
         await button(page.getByRole('dialog'), 'Undo').click();
-        await page.getByText('Done.', { exact: true }).waitFor();
+        await page.getByText('Done, except for these keys:').waitFor();
         assert.deepEqual(await stored('/w/in/'), { extra: 'e', leased, markup: 'old', raced: 'theirs', same: '1' });
 
         await call('/v3/kv/deleterange', keysOf('/w/out/'));

@@ -36,6 +36,55 @@ export async function watch() {
   assert.equal(await events.count(), 1);
 }
 
+/** A watch says what it leaves out, and keeps a match however many other changes follow during a pause. */
+export async function busyWatch() {
+  const [all, filtered] = [await open('watch?prefix=/busy/'), await open('watch?prefix=/busy/&filter=rare')];
+  await Promise.all([all, filtered].map((page) => page.getByRole('status').getByText('Live').waitFor()));
+  await button(filtered, 'Pause').click();
+  await put('/busy/rare1', '');
+  const success = Array.from({ length: 125 }, (_, index) => ({ request_put: { key: base64(`/busy/${index}`) } }));
+  for (let round = 0; round < 9; round++) {
+    await call('/v3/kv/txn', { success });
+  }
+
+  await put('/busy/rare2', '');
+  await all.getByText('Not shown: 127 earlier changes.').waitFor();
+  await filtered.getByText('Paused; 2 changes wait').waitFor();
+  await button(filtered, 'Continue').click();
+  assert.deepEqual(await filtered.locator('.events li a bdi').allTextContents(), ['/busy/rare2', '/busy/rare1']);
+}
+
+/** A watch tells apart a member that is frozen, one that is down, a refused handshake, and a cancellation. */
+export async function troubledWatch() {
+  let [socket, isRefused] = [null, false];
+  const prepare = async (page) => {
+    await page.clock.install();
+    await page.routeWebSocket(/\/v3\/watch/, (each) => (isRefused ? each.close() : (socket = each).connectToServer()));
+  };
+  const page = await open(`watch?prefix=/trouble/&revision=${await put('/trouble/key', '')}`, { prepare });
+  const state = (text) => page.getByRole('status').getByText(text).waitFor();
+  await page.locator('.events li').waitFor();
+
+  const held = new Promise((resolve) => page.route('**/v3/kv/range', resolve));
+  await page.clock.fastForward(5000);
+  await held;
+  await page.clock.fastForward(10_000);
+  await state('Changes may not arrive: the member does not answer');
+
+  await page.unrouteAll({ behavior: 'ignoreErrors' });
+  await page.route('**/v3/kv/range', (route) => route.abort());
+  isRefused = true;
+  await socket.close();
+  await state(/^Connecting again: http.* does not answer$/);
+  await page.unrouteAll();
+  await state('the member needs --cors');
+
+  isRefused = false;
+  await state('From revision');
+  socket.send(JSON.stringify({ result: { canceled: true, cancel_reason: 'the reason' } }));
+  await page.getByText('the reason').waitFor();
+}
+
 /** The page lists the changes of the last ten minutes. The list is empty if the browser's clock is 20 minutes ahead. */
 export async function recent() {
   await put('/recent', 'now');
@@ -241,7 +290,7 @@ export async function readOnly(certificate, password) {
   await page.locator('.history li', { hasText: 'Revision 2' }).waitFor();
   assert.deepEqual(
     (await buttons()).filter((name) => name !== 'Show more'),
-    ['Export its folder'],
+    ['Export all keys'],
   );
 }
 

@@ -49,14 +49,16 @@ export async function undo() {
   await put('/shop/raced', 'theirs');
   await button(page.getByRole('dialog'), 'Undo').click();
   await page.getByText('Done, except for these keys:').waitFor();
-  assert.match(await page.locator('.events').textContent(), /^skip\/shop\/racedit was changed later$/);
+  const [raced, planned, ...others] = await page.locator('.events li').allTextContents();
+  assert.deepEqual([raced, planned, others], ['skip/shop/racedit was changed later', rows[1], []]);
   assert.deepEqual(await stored('/shop'), [good[0], '/shop/later=5', good[2], '/shop/raced=theirs', ...good.slice(4)]);
 
   await link(page, 'Undo this undo').click();
   await page.getByText('Keys: 0 to create, 0 to update, 201 to delete, 1 to skip.').waitFor();
   await button(page, 'Undo').click();
   await button(page.getByRole('dialog'), 'Undo').click();
-  await page.getByText('Done.', { exact: true }).waitFor();
+  await page.getByText('Done, except for these keys:').waitFor();
+  assert.match(await page.locator('.events').textContent(), /^skip\/shop\/aliveit has a lease/);
   assert.deepEqual(await stored('/shop'), [good[0], '/shop/later=5', '/shop/raced=theirs']);
 }
 

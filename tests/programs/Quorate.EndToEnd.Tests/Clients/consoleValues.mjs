@@ -1,7 +1,7 @@
 // Previews, the search in values, and the warning about broken JSON.
 import assert from 'node:assert/strict';
 import { base64, button, call, open, put } from './consoleBrowser.mjs';
-import { MARKUP, numbered, openAs, putAll, stored, visit } from './consoleWork.mjs';
+import { MARKUP, numbered, openAs, putAll, redrawn, stored, visit } from './consoleWork.mjs';
 
 const item = (page, hasText) => page.locator('.keys li', { hasText });
 
@@ -134,11 +134,24 @@ export async function brokenJson() {
   await button(dialog, 'Save mine over it').click();
   await page.locator('.value', { hasText: '{"a":true,' }).waitFor();
 
+  // The old value is broken too now.
+  await button(page, 'Edit').click();
+  await field.fill('{"a":false,');
+  await button(page, 'Save').click();
+  await button(dialog, 'Keep editing').click();
+  await field.fill(String.raw`{"b":1.0,"2":[ ],"b":["\u0041, \"{",{}]}`);
+  await button(page, 'Save').click();
+  await button(page, 'Edit').click();
+  await button(page, 'Format').click();
+  const formatted = ['{', '  "b": 1.0,', '  "2": [],', '  "b": [', String.raw`    "\u0041, \"{",`, '    {}', '  ]', '}'];
+  assert.equal(await field.inputValue(), formatted.join('\n'));
+  await redrawn(page, () => button(page, 'Cancel').click());
+
   await visit(page, 'key?key=/w/json/text&edit=1');
   await page.getByRole('heading', { name: 'text' }).waitFor();
-  await field.fill('{');
+  await field.fill('a {');
   await button(page, 'Save').click();
-  await page.locator('.value', { hasText: 'text, 1 B{' }).waitFor();
+  await page.locator('.value', { hasText: 'text, 3 Ba {' }).waitFor();
 
   // The page's scanner and the browser's parser agree on which of many damaged texts are JSON.
   const disagreements = await page.evaluate(async () => {

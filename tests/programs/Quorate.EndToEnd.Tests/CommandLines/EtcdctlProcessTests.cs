@@ -209,6 +209,27 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     }
 
     [Fact]
+    public async Task Make_mirror_can_leave_leased_keys_to_their_owners_on_both_sides()
+    {
+        string lease = $"--lease={(await member.Ctl.RunAsync("lease", "grant", "3600")).Split(' ')[1]}";
+        await RunAllAsync("put old/taken 1", $"put old/web 1 {lease}", "put new/gone 1", $"put new/web own {lease}");
+        await using RunningProgram mirror = member.Start("make-mirror", "--prefix=old/", "--dest-prefix=new/", "--delete",
+            "--leased-keys=skip", member.Ctl.Endpoints);
+        await member.Ctl.UntilAsync(output => output == "new/taken\n1\nnew/web\nown\n", "get", "new/", "--prefix");
+        await RunAllAsync($"put old/taken 2 {lease}", $"put old/lock 1 {lease}", $"put old/web 2 {lease}", "del old/web",
+            "put old/last 1");
+        await member.Ctl.UntilAsync(output => output == "new/last\n1\nnew/web\nown\n", "get", "new/", "--prefix");
+
+        async Task RunAllAsync(params string[] lines)
+        {
+            foreach (string line in lines)
+            {
+                await member.Ctl.RunAsync(line.Split(' '));
+            }
+        }
+    }
+
+    [Fact]
     public async Task Make_mirror_replicates_both_the_existing_keys_and_later_changes_under_a_prefix()
     {
         await member.Ctl.RunAsync("put", "from/1", "a");

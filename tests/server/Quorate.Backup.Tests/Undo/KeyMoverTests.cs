@@ -1,7 +1,9 @@
 using Google.Protobuf;
+using Grpc.Core;
 using Quorate.Admin.Moving;
 using Quorate.Admin.Undo;
 using Quorate.Client;
+using Quorate.Protocol;
 
 namespace Quorate.Backup.Tests.Undo;
 
@@ -33,16 +35,17 @@ public sealed class KeyMoverTests
         MovePlan plan = await PlanAsync(mover);
         int done = 0;
         Interfere();
-        await Assert.ThrowsAsync<PlanStoppedException>(() => mover.WriteAsync(plan.Revision, plan.Digest, isAtOnce: false, _ =>
+        await Assert.ThrowsAsync<PlanStoppedException>(() => WriteAsync(mover, plan, isAtOnce: false, _ =>
         {
             done++;
             Interfere();
-        }, default));
+        }));
         IReadOnlyList<EtcdPair> left = await etcd.Client.GetPrefixAsync("/p/");
         Assert.Equal((copies, sources), ((await etcd.Client.GetPrefixAsync("/q/")).Count, left.Count));
 
+        mover = new KeyMover(etcd.Client, s_rename with { Overwrites = true });
         plan = await PlanAsync(mover);
-        Assert.True(await mover.WriteAsync(plan.Revision, plan.Digest, isAtOnce: false, _ => { }, default));
+        Assert.True(await WriteAsync(mover, plan, isAtOnce: false));
         string state = await etcd.StateAsync();
         Assert.DoesNotContain("/p/", state);
         Assert.All(left, pair => Assert.Contains($"/q/{pair.KeyText[3..]}={pair.ValueText}", state));
@@ -68,7 +71,7 @@ public sealed class KeyMoverTests
         MovePlan plan = await PlanAsync(mover);
         long before = await etcd.PutAsync("/z=1", "/z=1");
         await etcd.Client.CompactAsync(before);
-        Assert.True(await mover.WriteAsync(plan.Revision, plan.Digest, plan.FitsTransaction, _ => { }, default));
+        Assert.True(await WriteAsync(mover, plan, plan.FitsTransaction));
         Assert.Equal(($"{expected} /z=1", before + revisions + 1), (await etcd.StateAsync(), await etcd.PutAsync("/z=1")));
     }
 
@@ -81,11 +84,11 @@ public sealed class KeyMoverTests
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         await etcd.PutManyAsync(100);
         string expected = (await etcd.StateAsync()).Replace("/p/", "/q/", StringComparison.Ordinal);
-        var mover = new KeyMover(etcd.Client, s_rename);
+        var mover = new KeyMover(etcd.Client, s_rename) { MayBeRepeated = true };
         MovePlan plan = await PlanAsync(mover);
-        await Assert.ThrowsAsync<IOException>(() => mover.WriteAsync(plan.Revision, plan.Digest, isAtOnce: false,
-            _ => steps = steps > 1 ? steps - 1 : throw new IOException("the connection has ended"), default));
-        Assert.True(await mover.WriteAsync(plan.Revision, plan.Digest, isAtOnce: false, _ => { }, default));
+        await Assert.ThrowsAsync<IOException>(() => WriteAsync(mover, plan, isAtOnce: false,
+            _ => steps = steps > 1 ? steps - 1 : throw new IOException("the connection has ended")));
+        Assert.True(await WriteAsync(mover, plan, isAtOnce: false));
         Assert.Equal(expected, await etcd.StateAsync());
     }
 
@@ -99,9 +102,98 @@ public sealed class KeyMoverTests
         // The size of a database counts only what is committed, and a snapshot waits for a commit.
         await etcd.Client.SaveSnapshotAsync(Stream.Null);
         await etcd.Client.SetLimitAsync(LimitKind.Keys, "/", 139);
+        (_, PlanReview review) = await new KeyMover(etcd.Client, s_rename).PlanAsync(null, _ => Task.CompletedTask, default);
         Assert.Matches("(?s)limited to 139 keys, and needs 140.*its quota is 9000000",
-            string.Concat((await PlanAsync(new KeyMover(etcd.Client, s_rename))).Obstacles));
+            string.Concat(await review.FindObstaclesAsync(isPreview: true, default)));
     }
 
-    private static Task<MovePlan> PlanAsync(KeyMover mover) => mover.PlanAsync(earlier: null, _ => Task.CompletedTask, default);
+    /// <summary>Steps 1 to 100 copy. Steps 101 to 150 delete in one transaction, and the others in a second one.</summary>
+    [Theory]
+    [InlineData(100, "/p/0000", "/p/0001")]
+    [InlineData(101, "/p/0064", "/p/0065")]
+    [InlineData(101, "/p/0099", "/p/0100")]
+    [InlineData(101, "/p/0050", "/p/0100")]
+    public async Task A_source_that_somebody_else_deletes_stops_a_rename_which_names_its_copy(int step, string first, string end)
+    {
+        await using UndoCluster etcd = await UndoCluster.StartAsync();
+        await etcd.PutManyAsync(100);
+        var mover = new KeyMover(etcd.Client, s_rename);
+        MovePlan plan = await PlanAsync(mover);
+        PlanStoppedException error = await Assert.ThrowsAsync<PlanStoppedException>(() => WriteAsync(mover, plan, false, _ =>
+        {
+            if (--step == 0)
+            {
+                etcd.Client.DeleteAsync(KeyRange.Between(first, end)).GetAwaiter().GetResult();
+            }
+        }));
+        Assert.Equal($"somebody has deleted \"{first}\" meanwhile, and its copy \"/q/{first[3..]}\" remains", error.Message);
+        Assert.Equal(100, await etcd.Client.CountAsync(KeyRange.Prefix("/q/")));
+    }
+
+    [Fact]
+    public async Task A_lease_that_ends_while_a_rename_deletes_takes_both_names_and_stops_nothing()
+    {
+        await using UndoCluster etcd = await UndoCluster.StartAsync();
+        await etcd.PutManyAsync(100);
+        await etcd.Client.GrantLeaseAsync(TimeSpan.FromHours(1), 7);
+
+        // This key begins the second transaction of deletions, so it has been read when the first one is reported.
+        await etcd.Client.PutAsync("/p/0049/lock", "", lease: 7);
+        var mover = new KeyMover(etcd.Client, s_rename);
+        int done = 0;
+        Assert.True(await WriteAsync(mover, await PlanAsync(mover), isAtOnce: false, _ =>
+        {
+            if (++done == 102)
+            {
+                etcd.Client.RevokeLeaseAsync(7).GetAwaiter().GetResult();
+            }
+        }));
+        Assert.Equal(100, await etcd.Client.CountAsync(KeyRange.Prefix("/q/")));
+        Assert.Equal(100, await etcd.Client.CountAsync(KeyRange.All));
+    }
+
+    [Fact]
+    public async Task A_deletion_whose_response_is_lost_is_not_taken_for_that_of_somebody_else()
+    {
+        await using UndoCluster etcd = await UndoCluster.StartAsync();
+        await etcd.PutManyAsync(100);
+        var forgetful = new ForgetfulMember(etcd.Client);
+        await using FakeServer server = await FakeServer.StartAsync(forgetful);
+        await using var client = new EtcdClient(Patient.Options with { Endpoints = [server.Endpoint] });
+        var mover = new KeyMover(client, s_rename);
+        Assert.True(await WriteAsync(mover, await PlanAsync(mover), isAtOnce: false));
+        Assert.Equal((2, 100), (forgetful.Lost, await etcd.Client.CountAsync(KeyRange.All)));
+    }
+
+    private static async Task<MovePlan> PlanAsync(KeyMover mover) =>
+        (await mover.PlanAsync(earlier: null, _ => Task.CompletedTask, default)).Plan;
+
+    private static Task<bool> WriteAsync(KeyMover mover, MovePlan plan, bool isAtOnce, Action<PlanStep>? report = null) =>
+        mover.WriteAsync(plan.Revision, plan.Digest, isAtOnce, mover.CreateWriter(report ?? (_ => { })), default);
+
+    /// <summary>Passes calls on, and reports a timeout for each deletion that has succeeded.</summary>
+    private sealed class ForgetfulMember(EtcdClient member) : KV.KVBase
+    {
+        public int Lost { get; private set; }
+
+        public override Task<RangeResponse> Range(RangeRequest request, ServerCallContext context) =>
+            member.CallAsync(request, EtcdClient.StartRange, isRead: true, default);
+
+        public override async Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
+        {
+            if (request.Compare.Count > 128)
+            {
+                throw new RpcException(new(StatusCode.InvalidArgument, "etcdserver: too many operations in txn request"));
+            }
+
+            TxnResponse response = await member.CallAsync(request, EtcdClient.StartTxn, isRead: false, default);
+            if (response.Succeeded && request.Success[0].RequestDeleteRange is not null)
+            {
+                Lost++;
+                throw new RpcException(new(StatusCode.Unavailable, "etcdserver: request timed out"));
+            }
+
+            return response;
+        }
+    }
 }

@@ -17,7 +17,7 @@ public sealed class UndoLeaseTests
             create  "/p/alive"  "1"  (lease 0000000000000001)
             skip    "/p/ended"  its lease 0000000000000002 has ended
             Keys: 1 to create, 0 to update, 0 to delete, 1 to skip.
-            Leases: 1 key will be written with the lease of that revision, and deleted when it ends.
+            Leases: 1 key will be written with the same lease as at that revision, and deleted when it ends.
             Leases: 1 key will be skipped, because the lease has ended; see --ended-leases.
             """, output);
         Assert.Equal("/p/alive=1@1", await etcd.StateAsync());
@@ -97,7 +97,7 @@ public sealed class UndoLeaseTests
             update  "/p/a"  "1"  (lease 0000000000000001 -> no lease)
             delete  "/p/lock"  ""  (lease 0000000000000001)
             Keys: 0 to create, 1 to update, 1 to delete, 0 to skip.
-            Leases: 1 key will be made permanent, as at that revision.
+            Leases: 1 key will be made permanent, as at that revision, in spite of a lease, which may be that of a lock or a registration.
             Leases: 1 key will be deleted in spite of a lease,
             """, await etcd.OutputAsync("undo", "/p/", "--revision=2", "--yes", "--leased-keys=overwrite"));
         Assert.Equal("/p/a=1", await etcd.StateAsync());

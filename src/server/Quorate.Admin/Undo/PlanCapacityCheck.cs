@@ -9,7 +9,7 @@ namespace Quorate.Admin.Undo;
 /// <summary>
 /// Checks, before anything is written, that the steps of a plan fit into the limits of prefixes and into the database's quota.
 /// </summary>
-internal sealed class UndoCapacityCheck(EtcdClient client, IReadOnlyList<LimitInfo> limits)
+internal sealed class PlanCapacityCheck(EtcdClient client, IReadOnlyList<LimitInfo> limits)
 {
     /// <summary>
     /// A warning for the operator. Operators usually compact when a prefix or the database is full, but that discards the old
@@ -23,11 +23,11 @@ internal sealed class UndoCapacityCheck(EtcdClient client, IReadOnlyList<LimitIn
     private readonly Leaves _leaves = new();
     private bool _hasPuts;
 
-    public static async Task<UndoCapacityCheck> ReadAsync(EtcdClient client, CancellationToken cancellation) =>
+    public static async Task<PlanCapacityCheck> ReadAsync(EtcdClient client, CancellationToken cancellation) =>
         new(client, await IfToldAsync(client.ListLimitsAsync(cancellation)).ConfigureAwait(false) ?? []);
 
     /// <summary>Counts a step that writes. The steps should come in the order of their writes, and are not kept.</summary>
-    public void Add(UndoStep step)
+    public void Add(PlanStep step)
     {
         _leaves.Add(SizeOf(step));
         _hasPuts |= step.Then is not null;
@@ -61,7 +61,7 @@ internal sealed class UndoCapacityCheck(EtcdClient client, IReadOnlyList<LimitIn
         return obstacles;
     }
 
-    private static long SizeOf(UndoStep step) =>
+    private static long SizeOf(PlanStep step) =>
         SpaceTotals.OfRevision(step.Key.Length, step.Then?.Value.Length ?? 0, isLive: true).Bytes;
 
     private static IEnumerable<string> CheckQuota(StatusResponse status, long needed)
@@ -147,7 +147,7 @@ internal sealed class UndoCapacityCheck(EtcdClient client, IReadOnlyList<LimitIn
         /// </summary>
         public long? Peak => _ofPuts > 0 ? limit.Used + _ofDeletions + _ofPuts : null;
 
-        public void Add(UndoStep step)
+        public void Add(PlanStep step)
         {
             if (step.Then is null && (step.Guard is not null || KubernetesKeys.Contain(step)))
             {
@@ -159,8 +159,8 @@ internal sealed class UndoCapacityCheck(EtcdClient client, IReadOnlyList<LimitIn
             {
                 _ when !step.Key.Span.StartsWith(limit.Subject.Wire.Span) => 0,
                 (LimitKind.Bytes, _) => SizeOf(step),
-                (_, UndoAction.Create) => 1,
-                (_, UndoAction.Delete) => -1,
+                (_, PlanAction.Create) => 1,
+                (_, PlanAction.Delete) => -1,
                 _ => 0,
             };
             (step.Then is null ? ref _ofDeletions : ref _ofPuts) += cost;

@@ -5,9 +5,9 @@ namespace Quorate.Admin.Undo;
 
 /// <summary>What the plan of an undo, an import, a copy or a rename does with one key.</summary>
 /// <param name="Now">The key in the cluster; null if it does not exist.</param>
-/// <param name="Then">The key in the state to go back to; null if it did not exist.</param>
+/// <param name="Then">The key as the plan leaves it; null if it is deleted.</param>
 /// <param name="HasLeaseEnded">Whether the lease of <paramref name="Then"/> cannot be used any more.</param>
-internal sealed record UndoStep(UndoAction Action, KeyValue? Now, KeyValue? Then, bool HasLeaseEnded = false)
+internal sealed record PlanStep(PlanAction Action, KeyValue? Now, KeyValue? Then, bool HasLeaseEnded = false)
 {
     /// <summary>
     /// The lease ID that an imported key gets if the file says that it had a lease. The real ID is unknown or means nothing in
@@ -23,10 +23,10 @@ internal sealed record UndoStep(UndoAction Action, KeyValue? Now, KeyValue? Then
 
     public ByteString Key => (Now ?? Then)!.Key;
 
-    public bool Writes => Action is UndoAction.Create or UndoAction.Update or UndoAction.Delete;
+    public bool Writes => Action is PlanAction.Create or PlanAction.Update or PlanAction.Delete;
 
     /// <summary>Returns the step as it waits to be written. Its conditions need no values, which may be large.</summary>
-    public UndoStep WithoutOldValues() => this with { Now = WithoutValue(Now), Guard = WithoutValue(Guard) };
+    public PlanStep WithoutOldValues() => this with { Now = WithoutValue(Now), Guard = WithoutValue(Guard) };
 
     private static KeyValue? WithoutValue(KeyValue? pair) =>
         pair is { Value.IsEmpty: false } ? new(pair) { Value = ByteString.Empty } : pair;

@@ -10,7 +10,7 @@ namespace Quorate.Admin.Undo;
 /// </summary>
 /// <param name="newLeaseTtl">The TTL of a new lease for the keys whose lease has ended; null for no lease.</param>
 /// <param name="report">Gets each step when it is done, with an action that tells whether it was written or skipped.</param>
-internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, Action<UndoStep> report)
+internal sealed class PlanWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, Action<PlanStep> report)
 {
     // The most steps and bytes in one transaction. They fit a cluster's default limits, and are lowered when the cluster refuses
     // a transaction for its number of operations or its size.
@@ -32,43 +32,58 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     public long LastRevision { get; private set; }
 
     /// <summary>The bytes that a step adds to a transaction.</summary>
-    public static long SizeOf(UndoStep step) =>
+    public static long SizeOf(PlanStep step) =>
         (2L * step.Key.Length) + (step.Then?.Value.Length ?? 0) + (step.Guard?.Key.Length ?? 0);
 
     /// <summary>Writes all steps in one transaction. Returns false, without a write, if it is too large.</summary>
     /// <param name="condition">A further condition of the transaction; null for none.</param>
     /// <exception cref="PlanStoppedException">A condition has failed, and nothing was written.</exception>
-    public async Task<bool> TryWriteAtOnceAsync(UndoStep[] steps, Compare? condition, CancellationToken cancellation)
+    public async Task<bool> TryWriteAtOnceAsync(PlanStep[] steps, Compare? condition, CancellationToken cancellation)
     {
+        foreach (PlanStep step in steps)
+        {
+            await GrantLeaseAsync(step, cancellation).ConfigureAwait(false);
+        }
+
         TxnRequest request = ToRequest(steps);
         request.Compare.AddRange(condition is null ? [] : [condition]);
         TxnResponse response;
+        bool wasRepeated;
         try
         {
-            response = await live.CommitAsync(request, cancellation).ConfigureAwait(false);
+            (response, wasRepeated) = await live.CommitAsync(request, cancellation).ConfigureAwait(false);
         }
         catch (EtcdException error) when (IsTooLarge(error) || error.Kind == EtcdErrorKind.TooManyOperations)
         {
             return false;
         }
 
-        if (!response.Succeeded && !await live.LookUpAsync(steps.ToAsyncEnumerable(), step => step.Key, SizeOf,
-            cancellation).AllAsync(each => IsDone(each.Item, each.Now), cancellation).ConfigureAwait(false))
+        if (!response.Succeeded)
         {
-            throw PlanStoppedException.Changed();
+            if (!await LookUpAsync(steps, cancellation).AllAsync(each => IsDone(each.Item, each.Now), cancellation)
+                .ConfigureAwait(false))
+            {
+                throw PlanStoppedException.Changed();
+            }
+
+            if (!wasRepeated)
+            {
+                await RequireNoCopyOfDeletedAsync(steps, cancellation).ConfigureAwait(false);
+            }
         }
 
+        LastRevision = live.LastRevision;
         Array.ForEach(steps, report);
         return true;
     }
 
     /// <exception cref="EtcdException">The cluster refused a write or is unavailable. Earlier steps stay written.</exception>
-    public async Task WriteAsync(IAsyncEnumerable<UndoStep> steps, CancellationToken cancellation)
+    public async Task WriteAsync(IAsyncEnumerable<PlanStep> steps, CancellationToken cancellation)
     {
-        List<UndoStep> batch = [];
+        List<PlanStep> batch = [];
         long bytes = 0;
         bool wasAlone = false;
-        await foreach (UndoStep step in steps.ConfigureAwait(false))
+        await foreach (PlanStep step in steps.ConfigureAwait(false))
         {
             // A Kubernetes object gets a transaction, and thus a revision, of its own. After an interruption, a watcher of
             // Kubernetes resumes behind the revision of its last event, and would miss any further object of that revision.
@@ -80,11 +95,7 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
                 bytes = 0;
             }
 
-            if (step.HasLeaseEnded && NewLease == 0 && newLeaseTtl is { } ttl)
-            {
-                NewLease = await live.GrantAsync(ttl, cancellation).ConfigureAwait(false);
-            }
-
+            await GrantLeaseAsync(step, cancellation).ConfigureAwait(false);
             batch.Add(step.WithoutOldValues());
             bytes += SizeOf(step);
             wasAlone = isAlone;
@@ -94,35 +105,34 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     }
 
     /// <summary>
-    /// Returns the largest step if it exceeds the cluster's limit for a request; otherwise null. No call reports that limit, so
-    /// the step is sent in a transaction that cannot write: its condition never holds, or it has no operations. The cluster then
-    /// checks its size, but changes no key.
+    /// Whether a step exceeds the cluster's limit for a request. No call reports that limit, so the step is sent in a transaction
+    /// that cannot write: its condition never holds, or it has no operations. The cluster then checks its size, but changes no
+    /// key.
     /// </summary>
     /// <param name="isPreview">
     /// Whether nobody has agreed to a write yet. A step that clearly fits then adds nothing to the log, and the user needs no
     /// permission to write.
     /// </param>
-    public async Task<UndoStep?> FindTooLargeAsync(IEnumerable<UndoStep> steps, bool isPreview, CancellationToken cancellation)
+    public async Task<bool> IsTooLargeAsync(PlanStep step, bool isPreview, CancellationToken cancellation)
     {
-        UndoStep largest = steps.MaxBy(SizeOf)!;
-        if (isPreview && await ClearlyFitsAsync(largest, cancellation).ConfigureAwait(false))
+        if (isPreview && await ClearlyFitsAsync(step, cancellation).ConfigureAwait(false))
         {
-            return null;
+            return false;
         }
 
-        TxnRequest request = ToRequest([largest]);
+        TxnRequest request = ToRequest([step]);
         (request.Compare[0].Result, request.Compare[0].ModRevision) = (Compare.Types.CompareResult.Less, 0);
         try
         {
             await live.CommitAsync(request, cancellation).ConfigureAwait(false);
-            return null;
+            return false;
         }
         catch (EtcdException error) when (IsTooLarge(error) || error.Kind == EtcdErrorKind.LimitExceeded
             || (isPreview && error.Kind == EtcdErrorKind.PermissionDenied))
         {
             // LimitExceeded means that the prefix is full. That is no reason to stop here, because the plan's deletions may make
             // room before this step is written.
-            return IsTooLarge(error) ? largest : null;
+            return IsTooLarge(error);
         }
     }
 
@@ -131,9 +141,10 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     /// padded by that much, and by 1 KiB for the header of a log entry. A refusal proves nothing, because it may be due to that
     /// margin or to the limit of a proxy.
     /// </summary>
-    private async Task<bool> ClearlyFitsAsync(UndoStep step, CancellationToken cancellation)
+    private async Task<bool> ClearlyFitsAsync(PlanStep step, CancellationToken cancellation)
     {
-        ByteString[] values = [step.Then?.Value ?? ByteString.Empty, UnsafeByteOperations.UnsafeWrap(new byte[513 << 10])];
+        byte[] padding = new byte[(513 << 10) + (step.Guard?.Key.Length ?? 0)];
+        ByteString[] values = [step.Then?.Value ?? ByteString.Empty, UnsafeByteOperations.UnsafeWrap(padding)];
         var request = new TxnRequest();
         request.Compare.AddRange(
             values.Select(value => new Compare { Key = step.Key, Target = Compare.Types.CompareTarget.Value, Value = value }));
@@ -151,33 +162,62 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     private static bool IsTooLarge(EtcdException error) =>
         error.Kind is EtcdErrorKind.RequestIsTooLarge or EtcdErrorKind.MessageIsTooLarge;
 
-    private long LeaseOf(UndoStep step) => step.HasLeaseEnded ? NewLease : step.Then?.Lease ?? 0;
+    private async ValueTask GrantLeaseAsync(PlanStep step, CancellationToken cancellation)
+    {
+        if (step.HasLeaseEnded && NewLease == 0 && newLeaseTtl is { } ttl)
+        {
+            NewLease = await live.GrantAsync(ttl, cancellation).ConfigureAwait(false);
+        }
+    }
+
+    private IAsyncEnumerable<(PlanStep Item, KeyValue? Now)> LookUpAsync(PlanStep[] steps, CancellationToken cancellation) =>
+        live.LookUpAsync(steps.ToAsyncEnumerable(), step => step.Key, SizeOf, cancellation);
+
+    /// <summary>
+    /// Stops a rename if somebody else has deleted one of its sources, whose copy would outlive that deletion unnoticed.
+    /// The copy is never deleted: another run of the same rename may have deleted the source, and the copy is then all there is.
+    /// </summary>
+    /// <param name="done">Steps whose keys are as they should be, although this writer has not written them.</param>
+    private async Task RequireNoCopyOfDeletedAsync(IEnumerable<PlanStep> done, CancellationToken cancellation)
+    {
+        foreach (PlanStep step in done)
+        {
+            if (step is { Then: null, Now: { } source, Guard.Key: { } name }
+                && await live.ReadKeyAsync(name, revision: 0, cancellation).ConfigureAwait(false) is { } copy)
+            {
+                throw PlanStoppedException.AtCopyOfDeleted(source, copy);
+            }
+        }
+    }
+
+    private long LeaseOf(PlanStep step) => step.HasLeaseEnded ? NewLease : step.Then?.Lease ?? 0;
 
     /// <summary>
     /// Whether a key has the state that its step gives it. If the response to a transaction was lost, it was sent again, and then
     /// failed because of its first write. Such a key therefore counts as written.
     /// </summary>
-    private bool IsDone(UndoStep step, KeyValue? now) => now?.Value == step.Then?.Value && (now?.Lease ?? 0) == LeaseOf(step);
+    private bool IsDone(PlanStep step, KeyValue? now) => now?.Value == step.Then?.Value && (now?.Lease ?? 0) == LeaseOf(step);
 
-    private void Skip(UndoStep step, UndoAction reason)
+    private void Skip(PlanStep step, PlanAction reason)
     {
-        UndoStep skipped = step with { Action = reason };
+        PlanStep skipped = step with { Action = reason };
         report(IsStrict ? throw PlanStoppedException.At(skipped) : skipped);
     }
 
     /// <summary>
     /// Writes a batch in one transaction. If that fails, it calls itself only with fewer steps, so the recursion ends.
     /// </summary>
-    private async Task WriteBatchAsync(UndoStep[] batch, CancellationToken cancellation)
+    private async Task WriteBatchAsync(PlanStep[] batch, CancellationToken cancellation)
     {
         if (batch.Length == 0)
         {
             return;
         }
 
+        bool wasRepeated;
         try
         {
-            TxnResponse response = await live.CommitAsync(ToRequest(batch), cancellation).ConfigureAwait(false);
+            (TxnResponse response, wasRepeated) = await live.CommitAsync(ToRequest(batch), cancellation).ConfigureAwait(false);
             if (response.Succeeded)
             {
                 LastRevision = response.Header.Revision;
@@ -190,7 +230,7 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
         {
             // A put with a lease needs the permission to write all keys of that lease, even those outside the prefix. The refusal
             // may therefore concern only some steps, which splitting the batch finds.
-            await SplitAsync(batch, UndoAction.SkipDenied, cancellation).ConfigureAwait(false);
+            await SplitAsync(batch, PlanAction.SkipDenied, cancellation).ConfigureAwait(false);
             return;
         }
         catch (EtcdException error) when (error.Kind == EtcdErrorKind.LimitExceeded
@@ -214,7 +254,7 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
                 _maxBytes = Math.Min(_maxBytes, batch.Sum(SizeOf) / 2);
             }
 
-            await SplitAsync(batch, IsTooLarge(error) ? UndoAction.SkipTooLarge : UndoAction.SkipLeaseEnded, cancellation)
+            await SplitAsync(batch, IsTooLarge(error) ? PlanAction.SkipTooLarge : PlanAction.SkipLeaseEnded, cancellation)
                 .ConfigureAwait(false);
             return;
         }
@@ -222,18 +262,18 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
         // A condition has failed, so the steps whose keys have changed are dropped. There may seem to be none: a guard may have
         // changed, or somebody has created a missing key and deleted it again, so that its condition holds once more. The batch
         // then ends the work or is split, so that the retries still end.
-        UndoStep[] rest = await RemoveChangedAsync(batch, cancellation).ConfigureAwait(false);
+        PlanStep[] rest = await RemoveChangedAsync(batch, wasRepeated, cancellation).ConfigureAwait(false);
         if (IsStrict && rest.Length == batch.Length)
         {
             throw PlanStoppedException.Changed();
         }
 
         await (rest.Length < batch.Length ? WriteBatchAsync(rest, cancellation)
-            : SplitAsync(batch, UndoAction.SkipChanged, cancellation)).ConfigureAwait(false);
+            : SplitAsync(batch, PlanAction.SkipChanged, cancellation)).ConfigureAwait(false);
     }
 
     /// <summary>Writes the halves of a batch that has failed. A single step is skipped for the given reason.</summary>
-    private async Task SplitAsync(UndoStep[] batch, UndoAction reason, CancellationToken cancellation)
+    private async Task SplitAsync(PlanStep[] batch, PlanAction reason, CancellationToken cancellation)
     {
         if (batch is [var only])
         {
@@ -247,27 +287,37 @@ internal sealed class UndoWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     }
 
     /// <summary>Reports the steps whose keys have changed, and returns the others.</summary>
-    private async Task<UndoStep[]> RemoveChangedAsync(UndoStep[] batch, CancellationToken cancellation)
+    private async Task<PlanStep[]> RemoveChangedAsync(PlanStep[] batch, bool wasRepeated, CancellationToken cancellation)
     {
-        List<UndoStep> rest = [], done = [], changed = [];
-        await foreach ((UndoStep step, KeyValue? now) in live.LookUpAsync(batch.ToAsyncEnumerable(), step => step.Key, SizeOf,
-            cancellation).ConfigureAwait(false))
+        List<PlanStep> rest = [], done = [], changed = [];
+        await foreach ((PlanStep step, KeyValue? now) in LookUpAsync(batch, cancellation).ConfigureAwait(false))
         {
-            List<UndoStep> ifChanged = IsDone(step, now) ? done : changed;
+            List<PlanStep> ifChanged = IsDone(step, now) ? done : changed;
             (now?.ModRevision == step.Now?.ModRevision ? rest : ifChanged).Add(step);
         }
 
-        LastRevision = done.Count > 0 ? live.LastRevision : LastRevision;
+        // A transaction is atomic, so an earlier attempt can have done these steps only if it has done all of them.
+        bool mayBeOwnWork = wasRepeated && rest.Count == 0;
+        if (!mayBeOwnWork && changed.Count == 0)
+        {
+            await RequireNoCopyOfDeletedAsync(done, cancellation).ConfigureAwait(false);
+        }
+
+        if (done.Count > 0)
+        {
+            LastRevision = live.LastRevision;
+        }
+
         done.ForEach(report);
-        changed.ForEach(step => Skip(step, UndoAction.SkipChanged));
+        changed.ForEach(step => Skip(step, PlanAction.SkipChanged));
         return [.. rest];
     }
 
-    private TxnRequest ToRequest(UndoStep[] batch)
+    private TxnRequest ToRequest(PlanStep[] batch)
     {
         var request = new TxnRequest();
         HashSet<ByteString> compared = [];
-        foreach (UndoStep step in batch)
+        foreach (PlanStep step in batch)
         {
             ByteString key = step.Key;
             RequireUnchanged(key, step.Now);

@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Quorate.CommandLine;
 
-namespace Quorate.Tools.Undo;
+namespace Quorate.Admin.Undo;
 
 /// <summary>Formats values for one line of a terminal: quoted, with escapes, and shortened.</summary>
 internal static class ValueText
@@ -10,6 +10,8 @@ internal static class ValueText
     private const int BytesBeforeDifference = 20;
 
     public static bool IsCut(ByteString? value) => value?.Length > ShownBytes;
+
+    public static string Keys(long count) => count == 1 ? "1 key" : $"{count} keys";
 
     public static string Of(ByteString value) => From(value, 0);
 

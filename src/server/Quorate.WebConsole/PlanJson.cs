@@ -8,8 +8,8 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.WebConsole;
 
-/// <summary>The steps of an undo as the pages have them. Bytes are base64, and 64-bit numbers are decimal texts.</summary>
-internal static class UndoJson
+/// <summary>The steps of a plan as the pages have them. Bytes are base64, and 64-bit numbers are decimal texts.</summary>
+internal static class PlanJson
 {
     private const int MaxSteps = 128;
 
@@ -20,24 +20,33 @@ internal static class UndoJson
         JsonMetadataServices.CreateValueInfo<ReadOnlyMemory<byte>>(new() { TypeInfoResolver = JsonTypeInfoResolver.Combine() },
             JsonMetadataServices.ReadOnlyMemoryByteConverter);
 
-    public static JsonObject Of(UndoStep step)
+    public static JsonObject Of(PlanStep step)
     {
         JsonObject json = OutcomeOf(step);
         (json["now"], json["then"]) = (Of(step.Now), Of(step.Then));
         return json;
     }
 
-    public static JsonObject OutcomeOf(UndoStep step) => new()
+    /// <summary>Returns the fields "notes" and "obstacles", in which the caller's own precede those of the review.</summary>
+    public static async Task<JsonObject> OfReviewAsync(PlanReview review, IEnumerable<string> notes,
+        IEnumerable<string> obstacles, CancellationToken cancellation) => new()
+        {
+            ["notes"] = HealthVerdictJson.Texts([.. notes, .. review.Notes()]),
+            ["obstacles"] =
+                HealthVerdictJson.Texts([.. obstacles, .. await review.FindObstaclesAsync(isPreview: true, cancellation)]),
+        };
+
+    public static JsonObject OutcomeOf(PlanStep step) => new()
     {
         ["key"] = step.Key.ToBase64(),
         ["action"] = step.Writes ? step.Action.ToString().ToLowerInvariant() : "skip",
         ["reason"] = step.Action switch
         {
-            UndoAction.SkipChanged => "it was changed later",
-            UndoAction.SkipLeaseEnded => "its lease has ended",
-            UndoAction.SkipLeased => "it has a lease",
-            UndoAction.SkipDenied => "you may not write it, or another key of its lease",
-            UndoAction.SkipTooLarge => "it is too large for a transaction",
+            PlanAction.SkipChanged => "it was changed later",
+            PlanAction.SkipLeaseEnded => "its lease has ended",
+            PlanAction.SkipLeased => "it has a lease",
+            PlanAction.SkipDenied => "you may not write it, or another key of its lease",
+            PlanAction.SkipTooLarge => "it is too large for a transaction",
             _ => "",
         },
     };
@@ -49,7 +58,7 @@ internal static class UndoJson
     /// <exception cref="FormatException">
     /// The field is missing, has too many steps, or has one that is not a valid create, update or delete.
     /// </exception>
-    public static UndoStep[] ReadSteps(JsonElement body)
+    public static PlanStep[] ReadSteps(JsonElement body)
     {
         try
         {
@@ -63,7 +72,7 @@ internal static class UndoJson
         }
     }
 
-    public static JsonObject? Of(KeyValue? pair) => pair is null ? null : new JsonObject
+    private static JsonObject? Of(KeyValue? pair) => pair is null ? null : new JsonObject
     {
         ["value"] = JsonValue.Create(pair.Value.Memory, s_base64),
         ["lease"] = pair.Lease.ToString(CultureInfo.InvariantCulture),
@@ -71,15 +80,15 @@ internal static class UndoJson
         ["modified"] = $"{pair.ModRevision}",
     };
 
-    private static UndoStep ReadStep(JsonElement step)
+    private static PlanStep ReadStep(JsonElement step)
     {
         ByteString key = ReadBytes(step, "key");
         (KeyValue? now, KeyValue? then) = (ReadPair(step.GetProperty("now"), key), ReadPair(step.GetProperty("then"), key));
-        return new UndoStep((step.GetProperty("action").GetString(), now, then) switch
+        return new PlanStep((step.GetProperty("action").GetString(), now, then) switch
         {
-            ("create", null, not null) => UndoAction.Create,
-            ("update", not null, not null) => UndoAction.Update,
-            ("delete", not null, null) => UndoAction.Delete,
+            ("create", null, not null) => PlanAction.Create,
+            ("update", not null, not null) => PlanAction.Update,
+            ("delete", not null, null) => PlanAction.Delete,
             _ => throw new FormatException("a step is not a valid create, update or delete"),
         }, now, then);
     }

@@ -1,7 +1,7 @@
 namespace Quorate.Admin.Undo;
 
-/// <summary>What an undo does with a key, or why it skips the key.</summary>
-internal enum UndoAction
+/// <summary>What a plan does with a key, or why it skips the key.</summary>
+internal enum PlanAction
 {
     Create,
     Update,
@@ -19,6 +19,6 @@ internal enum UndoAction
     /// <summary>Skipped: the user may not write the key, or another key of its lease.</summary>
     SkipDenied,
 
-    /// <summary>Skipped: the key has a lease in the cluster or in the file of an import, or it is a released lock.</summary>
+    /// <summary>Skipped: the key has a lease, here or where its value comes from, or it is a released lock.</summary>
     SkipLeased,
 }

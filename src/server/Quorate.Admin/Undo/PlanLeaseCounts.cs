@@ -1,0 +1,55 @@
+using Quorate.CommandLine;
+
+namespace Quorate.Admin.Undo;
+
+/// <summary>Counts what the steps of a plan do with leases, and says it in words.</summary>
+internal sealed class PlanLeaseCounts
+{
+    private const string Owners = "which may be that of a lock or a registration";
+
+    private long _kept;
+    private long _replaced;
+    private long _madePermanent;
+    private long _takenOver;
+    private long _deleted;
+    private long _skippedForEnded;
+    private long _skippedForLease;
+
+    public void Add(PlanStep step)
+    {
+        _skippedForEnded += step.Action == PlanAction.SkipLeaseEnded ? 1 : 0;
+        _skippedForLease += step.Action == PlanAction.SkipLeased ? 1 : 0;
+        if (step.Writes)
+        {
+            _kept += step is { Then.Lease: not 0, HasLeaseEnded: false } ? 1 : 0;
+            _replaced += step.HasLeaseEnded ? 1 : 0;
+            _madePermanent += step is { Then.Lease: 0, Now.Lease: not 0 } ? 1 : 0;
+            _takenOver += step is { Then.Lease: not 0, Now.Lease: not 0 }
+                && (step.HasLeaseEnded || step.Then.Lease != step.Now.Lease) ? 1 : 0;
+
+            // The lease of a renamed key, whose deletion has a guard, lives on under the new name.
+            _deleted += step is { Then: null, Now.Lease: not 0, Guard: null } ? 1 : 0;
+        }
+    }
+
+    /// <summary>Whether a key is written that has a lease before or afterwards.</summary>
+    public bool AreWritten(TimeSpan? newLeaseTtl) =>
+        _kept + _madePermanent + _takenOver + _deleted > 0 || (_replaced > 0 && newLeaseTtl is not null);
+
+    public IEnumerable<string> Notes(PlanKind kind, TimeSpan? newLeaseTtl)
+    {
+        (long Count, string Text)[] notes =
+        [
+            (_kept, $"written with the same lease as {kind.Source}, and deleted when it ends"),
+            (_skippedForEnded, "skipped, because the lease has ended; see --ended-leases"),
+            (_skippedForLease, "skipped, because of a lease, as a lock or a registration has; see --leased-keys"),
+            (_replaced, newLeaseTtl is { } ttl
+                ? $"written with one new lease of {GoText.Duration(ttl)}, because the old one {kind.WhyNoLease}"
+                : $"made permanent, because the lease {kind.WhyNoLease}"),
+            (_madePermanent, $"made permanent, as {kind.Source}, in spite of a lease, {Owners}"),
+            (_takenOver, $"overwritten in spite of another lease, {Owners}"),
+            (_deleted, $"deleted in spite of a lease, {Owners}"),
+        ];
+        return notes.Where(note => note.Count > 0).Select(note => $"Leases: {ValueText.Keys(note.Count)} will be {note.Text}.");
+    }
+}
