@@ -25,8 +25,19 @@ internal sealed class CacheProgressCheck(EtcdClient client, KeyRange range, Watc
             return reported;
         }
 
-        // There is no report that can be trusted, so ask the cluster. If no key in the range is newer than the view, nothing was
-        // put. If the number of keys is also the same, nothing was deleted.
+        // There is no report that can be trusted, so ask the cluster.
+        return await FindUnchangedAsync(client, range, view.Revision, view.Pairs.Count, cancellation).ConfigureAwait(false);
+    }
+
+    /// <summary>
+    /// Returns the cluster's revision if a range has the same content as at an earlier revision. Returns the earlier one if it
+    /// differs, or if the cluster does not answer.
+    /// </summary>
+    /// <param name="count">The number of keys in the range at that revision.</param>
+    public static async Task<long> FindUnchangedAsync(EtcdClient client, KeyRange range, long revision, long count,
+        CancellationToken cancellation)
+    {
+        // If no key in the range is newer, nothing was put. If the number of keys is also the same, nothing was deleted.
         var request = new TxnRequest
         {
             Compare =
@@ -37,7 +48,7 @@ internal sealed class CacheProgressCheck(EtcdClient client, KeyRange range, Watc
                     RangeEnd = range.End,
                     Target = Compare.Types.CompareTarget.Mod,
                     Result = Compare.Types.CompareResult.Less,
-                    ModRevision = view.Revision + 1,
+                    ModRevision = revision + 1,
                 },
             },
             Success = { new RequestOp { RequestRange = new() { Key = range.Key, RangeEnd = range.End, CountOnly = true } } },
@@ -46,12 +57,12 @@ internal sealed class CacheProgressCheck(EtcdClient client, KeyRange range, Watc
         {
             TxnResponse now = await client.CallAsync(request, EtcdClient.StartTxn, isRead: true, cancellation)
                 .ConfigureAwait(false);
-            bool isSame = now.Succeeded && now.Responses[0].ResponseRange.Count == view.Pairs.Count;
-            return isSame ? now.Header.Revision : view.Revision;
+            bool isSame = now.Succeeded && now.Responses[0].ResponseRange.Count == count;
+            return isSame ? now.Header.Revision : revision;
         }
         catch (EtcdException error) when (error.IsTransient)
         {
-            return view.Revision;
+            return revision;
         }
     }
 

@@ -49,7 +49,7 @@ internal static class CtlProgram
             ("elect", "Campaigns in a leader election, or observes the election"),
             ("lock", "Acquires a named lock")),
         new("Authentication commands",
-            ("auth", "Enables or disables authentication"),
+            ("auth", "Enables or disables authentication; exports and imports users, roles and limits"),
             ("limit", "Manages resource limits for users and key prefixes"),
             ("role", "Manages roles and their permissions"),
             ("user", "Manages users and their roles")),

@@ -508,13 +508,4 @@ public sealed class PrefixCommandTests : IAsyncLifetime
     /// <summary>The keys under /p/. Those with a lease end with @.</summary>
     private async Task<string> StateAsync() => string.Join(' ', (await _client.GetPrefixAsync("/p/")).Select(pair =>
         $"{GoText.FromBytes(pair.Key.Span[3..])}={GoText.FromBytes(pair.Value.Span)}{(pair.Lease == 0 ? "" : "@")}"));
-
-    private sealed class Keyboard(Func<Task> beforeAnswer) : TextReader
-    {
-        public override string ReadLine()
-        {
-            beforeAnswer().GetAwaiter().GetResult();
-            return "yes";
-        }
-    }
 }

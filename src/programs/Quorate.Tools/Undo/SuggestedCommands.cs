@@ -67,5 +67,6 @@ internal sealed class SuggestedCommands(PrefixCommandContext context)
 
     private string Format(string command, string[] flags, IReadOnlyList<string> arguments) =>
         $"  {string.Concat(Variables())}" + ShellCommandText.Format(
-            [context.Program, command, .. flags, .. (string[])(arguments is [['-', _, ..]] ? ["--"] : []), .. arguments]);
+            [context.Program, .. command.Split(' '), .. flags, .. (string[])(arguments is [['-', _, ..]] ? ["--"] : []),
+                .. arguments]);
 }

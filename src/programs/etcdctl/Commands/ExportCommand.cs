@@ -14,12 +14,13 @@ namespace Quorate.Etcdctl.Commands;
 internal static class ExportCommand
 {
     private static readonly Flag<long> s_revision = Flag.Unsigned("rev", 0, "Revision to export; 0 means the latest one");
-    private static readonly Flag<string> s_out = Flag.Text("out", "-",
+    public static readonly Flag<string> Out = Flag.Text("out", "-",
         "File to write; - is standard output. Its content is replaced only by a complete export that has keys")
         .Where(path => path.Length > 0 && !Directory.Exists(path), "must name a file");
+    public static readonly Flag<string> Format =
+        CommonFlags.SimpleOrJson.WithHelp("Output format: simple or json; both write JSON");
 
-    public static FlagSet Flags(FlagSet flags) =>
-        flags.Add(s_revision, s_out, CommonFlags.SimpleOrJson.WithHelp("Output format: simple or json; both write JSON"));
+    public static FlagSet Flags(FlagSet flags) => flags.Add(s_revision, Out, Format);
 
     public static async Task<int> RunAsync(PrefixCommandContext context)
     {
@@ -28,7 +29,7 @@ internal static class ExportCommand
         var live = new LivePrefixClient(client, prefix);
         long revision = context.Flags.Get(s_revision) is > 0 and var given ? given
             : (await live.ReadHeadAsync(default).ConfigureAwait(false)).Revision;
-        string path = context.Flags.Get(s_out);
+        string path = context.Flags.Get(Out);
 
         // When writing to a file, a signal only cancels the read, so that disposing the OutputFile can remove its partial file.
         using SignalCancellation? signals = path == "-" ? null : new SignalCancellation();

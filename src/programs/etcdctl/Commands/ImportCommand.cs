@@ -26,25 +26,20 @@ internal static class ImportCommand
     private static readonly Flag<LeasePolicy> s_leasedKeys = LeasePolicy.Declare("leased-keys",
         "What to do with keys that have a lease in the file: skip, permanent (write them without a lease), or a TTL such as 10m "
         + "(write them with a new lease). With skip, keys that have a lease in the cluster are neither changed nor deleted");
-    private static readonly Flag<bool> s_exitCode = Flag.Boolean("exit-code",
-        $"With --dry-run, exit with {ExitCodes.Differs} if the import would write anything, and with 0 if it would not");
 
     public static FlagSet Flags(FlagSet flags) => flags.Add(s_prefix, s_destPrefix, s_noDestPrefix, s_delete, s_allKeys,
-        s_leasedKeys, PlanApproval.Revision, PlanApproval.Digest, PlanApproval.DryRun, s_exitCode, PlanApproval.Yes,
+        s_leasedKeys, PlanApproval.Revision, PlanApproval.Digest, PlanApproval.DryRun, PlanApproval.ExitCode, PlanApproval.Yes,
         CommonFlags.SimpleOrJson);
 
     public static async Task<int> RunAsync(PrefixCommandContext context)
     {
         FlagSet flags = context.Flags;
         ImportOptions options = ReadOptions(flags);
-        if (flags.Get(s_exitCode) && !flags.Get(PlanApproval.DryRun))
-        {
-            throw CommandException.BadArguments("--exit-code needs --dry-run");
-        }
-
+        bool reportsDifference = PlanApproval.ReportsDifference(flags);
         using var runner = new PlanRunner(context, PlanKind.Import, flags.Get(s_leasedKeys));
         using ImportFile file = Read(context.Arguments is [{ Length: > 0 } path] ? path
-            : throw CommandException.BadArguments("import takes one file, or - for standard input"));
+            : throw CommandException.BadArguments("import takes one file, or - for standard input"),
+            stream => ImportParser.Parse(stream));
         var planner = new ImportPlanner(file, options);
         foreach (string note in file.Notes(showsValues: !context.IsJson))
         {
@@ -57,9 +52,9 @@ internal static class ImportCommand
         long revision = await PlanAsync(live, planner, plan, runner.Output, flags).ConfigureAwait(false);
         PlanDigest digest = planner.Digest;
         string repeat = new SuggestedCommands(context).Repeat("import",
-            [PlanApproval.Revision, PlanApproval.Digest, s_exitCode], PlanApproval.Identify(revision, digest));
+            [PlanApproval.Revision, PlanApproval.Digest, PlanApproval.ExitCode], PlanApproval.Identify(revision, digest));
         await plan.ApplyAsync(repeat, () => planner.CheckAsync(live, revision, digest, default), default).ConfigureAwait(false);
-        return flags.Get(s_exitCode) && runner.Output.Writes > 0 ? ExitCodes.Differs : ExitCodes.Success;
+        return reportsDifference && runner.Output.Writes > 0 ? ExitCodes.Differs : ExitCodes.Success;
     }
 
     /// <summary>
@@ -74,9 +69,13 @@ internal static class ImportCommand
         : new ImportOptions(flags.Get(s_prefix), flags.Get(s_noDestPrefix) ? ByteString.Empty : flags.Get(s_destPrefix),
             flags.Get(s_delete), flags.Get(s_allKeys), flags.Get(s_leasedKeys));
 
-    private static ImportFile Read(string path)
+    /// <summary>Returns the error for a mistake in a file.</summary>
+    public static CommandException Refusal(string path, InvalidDataException mistake) =>
+        new(ExitCodes.InvalidInput, $"{(path == "-" ? "standard input" : path)}, {mistake.Message}. Nothing was written");
+
+    /// <summary>Parses a file, or standard input if the path is "-".</summary>
+    public static T Read<T>(string path, Func<Stream, T> parse)
     {
-        string name = path == "-" ? "standard input" : path;
         if (path != "-" && Directory.Exists(path))
         {
             throw CommandException.BadArguments($"{path} is a directory");
@@ -85,11 +84,11 @@ internal static class ImportCommand
         try
         {
             using FileStream? stream = path == "-" ? null : File.OpenRead(path);
-            return ImportParser.Parse(stream ?? Input.Source);
+            return parse(stream ?? Input.Source);
         }
         catch (InvalidDataException error)
         {
-            throw new CommandException(ExitCodes.InvalidInput, $"{name}, {error.Message}. Nothing was written");
+            throw Refusal(path, error);
         }
     }
 

@@ -72,7 +72,7 @@ internal sealed class Mirror(EtcdClient source, EtcdClient destination, Mirrored
     }
 
     /// <summary>Applies the changes from a revision on, until the watch fails.</summary>
-    public async Task FollowAsync(long revision)
+    public async Task FollowAsync(long revision, MirrorProgress? progress)
     {
         // The rest of the heap is for decoding and garbage.
         var ahead = new WatchReadAhead(Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 4, 2L << 30));
@@ -81,7 +81,7 @@ internal sealed class Mirror(EtcdClient source, EtcdClient destination, Mirrored
         {
             foreach (IGrouping<long, WatchEvent> changes in batch.Events.GroupBy(change => change.Pair.ModRevision))
             {
-                await ApplyAsync(changes).ConfigureAwait(false);
+                await (progress?.TrackAsync(changes, () => ApplyAsync(changes)) ?? ApplyAsync(changes)).ConfigureAwait(false);
             }
         }
     }

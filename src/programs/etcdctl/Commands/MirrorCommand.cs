@@ -29,6 +29,9 @@ internal static class MirrorCommand
         "Before the initial copy, delete the other keys under the destination prefix, except for those that have a lease there");
     private static readonly Flag<bool> s_allKeys =
         Flag.Boolean("all-keys", "Allow --delete without a prefix, which affects all keys at the destination");
+    private static readonly Flag<TimeSpan> s_progress = Flag.Duration("progress", "0s",
+        "Interval at which to print the source's revision that the destination has reached, if it has grown; 0 for never. Each "
+        + "check counts the source's keys under the prefix");
     private static readonly Flag<string> s_destProfile = Flag.Text("dest-profile", "",
         "Profile with the CAs and the credentials for the destination");
     private static readonly Flag<string> s_destCert = Flag.Text("dest-cert", "",
@@ -55,8 +58,8 @@ internal static class MirrorCommand
     ];
 
     private static void Flags(FlagSet flags) => flags
-        .Add(s_prefix, s_rev, s_maxTxnOps, s_destPrefix, s_noDestPrefix, s_skipsLeased, s_delete, s_allKeys, s_destProfile,
-            s_destCert, s_destKey, s_destCaCert, s_destInsecureTransport, s_destUser, s_destPassword);
+        .Add(s_prefix, s_rev, s_maxTxnOps, s_destPrefix, s_noDestPrefix, s_skipsLeased, s_delete, s_allKeys, s_progress,
+            s_destProfile, s_destCert, s_destKey, s_destCaCert, s_destInsecureTransport, s_destUser, s_destPassword);
 
     private static async Task<int> RunAsync(CtlContext context)
     {
@@ -109,7 +112,21 @@ internal static class MirrorCommand
             revision = head + 1;
         }
 
-        await mirror.FollowAsync(revision).ConfigureAwait(false);
+        TimeSpan interval = context.Flags.Get(s_progress);
+        MirrorProgress? progress = interval <= TimeSpan.Zero ? null
+            : await MirrorProgress.BeginAsync(source, keys.Range, revision - 1).ConfigureAwait(false);
+        using var ended = new CancellationTokenSource();
+        Task reporting = progress?.ReportAsync(interval, context.Printer.Line, ended.Token) ?? Task.CompletedTask;
+        try
+        {
+            await mirror.FollowAsync(revision, progress).ConfigureAwait(false);
+        }
+        finally
+        {
+            await ended.CancelAsync().ConfigureAwait(false);
+            await reporting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
         return ExitCodes.Success;
     }
 }

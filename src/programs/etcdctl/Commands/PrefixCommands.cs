@@ -36,7 +36,8 @@ internal static class PrefixCommands
             "etcdctl rename /staging/ /test/ --prefix", MoveCommand.RenameFlags, MoveCommand.RenameAsync),
     ];
 
-    private static CtlCommand Create(string path, string usage, string description, string example,
+    /// <summary>Makes a command that can show a plan, and ask before it writes.</summary>
+    public static CtlCommand Create(string path, string usage, string description, string example,
         Func<FlagSet, FlagSet> addFlags, Func<PrefixCommandContext, Task<int>> run) => new(path, usage, description, example,
         flags => addFlags(flags).Add(ConnectionFlags.CommandTimeout.WithDefault(PrefixCommandContext.CommandTimeout)),
         context => RunAsync(context, run))

@@ -1,5 +1,3 @@
-using System.Buffers;
-using System.Buffers.Text;
 using System.Globalization;
 using System.Text.Json;
 using Google.Protobuf;
@@ -37,7 +35,7 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
         var file = new ImportFile(createScratch());
         try
         {
-            using var json = new JsonTokenReader(input, maxTokenBytes, createScratch);
+            using var json = new JsonTokenReader(input, maxTokenBytes, createScratch) { Expected = Expected };
             using Stream joinedLines = createScratch();
             new ImportParser(json, file, joinedLines, maxValueBytes).ReadFile();
             file.Complete();
@@ -53,7 +51,7 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
     /// <summary>
     /// Whether a line is a warning or the password prompt, which etcdctl may print even if the command succeeds.
     /// </summary>
-    private static bool IsWarningOrPrompt(string line) => line == "Password:"
+    public static bool IsWarningOrPrompt(string line) => line == "Password:"
         || line.StartsWith("Warning: ", StringComparison.Ordinal)
         || line.StartsWith("{\"level\":\"warn\",", StringComparison.Ordinal);
 
@@ -109,7 +107,7 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
             switch (name)
             {
                 case "prefix" or "prefixBase64":
-                    file.Prefix = ReadBytes(name, isBase64: name != "prefix");
+                    file.Prefix = json.ReadBytes(name, isBase64: name != "prefix");
                     break;
                 case "keys" or "kvs":
                     file.IsResponse = name == "kvs";
@@ -170,10 +168,10 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
                 switch (name)
                 {
                     case "key":
-                        pair.Key = ReadBytes(name, isBase64: false);
+                        pair.Key = json.ReadBytes(name, isBase64: false);
                         break;
                     case "value":
-                        pair.Value = ReadBytes(name, isBase64: true);
+                        pair.Value = json.ReadBytes(name, isBase64: true);
                         break;
                     case "flags":
                         json.SkipValue();
@@ -201,7 +199,7 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
     }
 
     private string ReadConsulName(string field) =>
-        ReadBytes(field, isBase64: false) is { IsEmpty: false } name ? name.ToStringUtf8() : ConsulDefault;
+        json.ReadBytes(field, isBase64: false) is { IsEmpty: false } name ? name.ToStringUtf8() : ConsulDefault;
 
     private KeyValue ReadPair(bool isResponse)
     {
@@ -212,10 +210,10 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
             switch (name)
             {
                 case "key" or "keyBase64":
-                    pair.Key = ReadBytes(name, isResponse || name != "key");
+                    pair.Key = json.ReadBytes(name, isResponse || name != "key");
                     break;
                 case "value" or "valueBase64":
-                    pair.Value = ReadBytes(name, isResponse || name != "value");
+                    pair.Value = json.ReadBytes(name, isResponse || name != "value");
                     break;
                 case "lines":
                     pair.Value = ReadLines();
@@ -263,24 +261,6 @@ internal sealed class ImportParser(JsonTokenReader json, ImportFile file, Stream
             _ => given,
         };
         return seen.Add(plain) ? given : throw json.Invalid($"\"{plain}\" is given twice");
-    }
-
-    private ByteString ReadBytes(string name, bool isBase64)
-    {
-        if (json.Next() != JsonTokenType.String)
-        {
-            throw json.Invalid($"\"{name}\" must be a string in double quotes");
-        }
-
-        if (!isBase64)
-        {
-            return UnsafeByteOperations.UnsafeWrap(json.Bytes);
-        }
-
-        byte[] bytes = new byte[Base64.GetMaxDecodedFromUtf8Length(json.Bytes.Length)];
-        return Base64.DecodeFromUtf8(json.Bytes.Span, bytes, out _, out int length) == OperationStatus.Done
-            ? UnsafeByteOperations.UnsafeWrap(bytes.AsMemory(0, length))
-            : throw json.Invalid($"\"{name}\" is not valid base64");
     }
 
     /// <summary>

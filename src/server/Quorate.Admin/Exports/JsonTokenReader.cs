@@ -1,5 +1,8 @@
+using System.Buffers;
+using System.Buffers.Text;
 using System.Text;
 using System.Text.Json;
+using Google.Protobuf;
 
 namespace Quorate.Admin.Exports;
 
@@ -57,6 +60,9 @@ internal sealed class JsonTokenReader : IDisposable
         }
     }
 
+    /// <summary>Says which files the command reads, for the message about invalid JSON.</summary>
+    public required string Expected { get; init; }
+
     public int Line { get; private set; } = 1;
 
     /// <summary>The current name, string or number in UTF-8, without escapes. Later tokens do not overwrite it.</summary>
@@ -81,8 +87,8 @@ internal sealed class JsonTokenReader : IDisposable
         catch (JsonException error)
         {
             Line = (int)(error.LineNumber ?? 0) + 1;
-            throw Invalid($"invalid JSON at byte {error.BytePositionInLine + 1} of the line; import reads the output of "
-                + "`etcdctl export` or `etcdctl get -w json`, in UTF-8 or with a byte order mark");
+            throw Invalid($"invalid JSON at byte {error.BytePositionInLine + 1} of the line; {Expected}, in UTF-8 or with a "
+                + "byte order mark");
         }
         catch (InvalidOperationException)
         {
@@ -127,6 +133,25 @@ internal sealed class JsonTokenReader : IDisposable
     /// <summary>Advances to a token that must exist.</summary>
     public JsonTokenType Next() => Read() is not JsonTokenType.None and var token ? token
         : throw Invalid("the file is empty or ends too early");
+
+    /// <summary>Reads the value of a field, which must be a string.</summary>
+    public ByteString ReadBytes(string name, bool isBase64)
+    {
+        if (Next() != JsonTokenType.String)
+        {
+            throw Invalid($"\"{name}\" must be a string in double quotes");
+        }
+
+        if (!isBase64)
+        {
+            return UnsafeByteOperations.UnsafeWrap(Bytes);
+        }
+
+        byte[] bytes = new byte[Base64.GetMaxDecodedFromUtf8Length(Bytes.Length)];
+        return Base64.DecodeFromUtf8(Bytes.Span, bytes, out _, out int length) == OperationStatus.Done
+            ? UnsafeByteOperations.UnsafeWrap(bytes.AsMemory(0, length))
+            : throw Invalid($"\"{name}\" is not valid base64");
+    }
 
     public void SkipValue()
     {

@@ -1,0 +1,180 @@
+using System.Text.Json;
+using Quorate.Admin.Undo;
+using Quorate.Client;
+using Quorate.Client.Connections;
+using Quorate.CommandLine;
+using Quorate.Etcdctl.Access;
+using Quorate.Protocol.Transport.Tls;
+using Quorate.Tools.Undo;
+
+namespace Quorate.Etcdctl.Commands;
+
+/// <summary>The command "auth import": gives the cluster the users, roles and limits of a file, after showing a plan.</summary>
+internal sealed class AuthImportCommand(PrefixCommandContext context)
+{
+    private static readonly Flag<bool> s_delete = Flag.Boolean("delete",
+        "Also delete the users, roles and limits that are not in the file, except for the user and the role root");
+    private static readonly Flag<PlanDigest?> s_digest =
+        PlanApproval.Digest.WithHelp("Digest of an earlier plan. Nothing is written unless the plan is that one, or its rest");
+
+    private readonly PlanOutput _output = new(PlanKind.Import, context.Terminal, context.IsJson, newLeaseTtl: null);
+
+    public static FlagSet Flags(FlagSet flags) =>
+        flags.Add(s_delete, s_digest, PlanApproval.DryRun, PlanApproval.ExitCode, PlanApproval.Yes, CommonFlags.SimpleOrJson);
+
+    public async Task<int> RunAsync()
+    {
+        var approval = new PlanApproval(context, _output);
+        bool reportsDifference = PlanApproval.ReportsDifference(context.Flags);
+        string path = context.Arguments is [{ Length: > 0 } given] ? given
+            : throw CommandException.BadArguments("auth import takes one file, or - for standard input");
+        AccessFile file = ImportCommand.Read(path, AccessFileParser.Parse);
+        await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
+        if (client.Options.Token is not null && !context.Flags.Get(PlanApproval.DryRun))
+        {
+            throw CommandException.BadArguments(
+                "the first change could end the token of --auth-jwt-token; log in with --user or a certificate");
+        }
+
+        PlanDigest? reviewed = context.Flags.Get(s_digest);
+        AccessReview review = await PlanAsync(client, file, path).ConfigureAwait(false);
+        Show(review, file);
+        Check(review, reviewed);
+        if (review.Plan.Changes.Count == 0)
+        {
+            return ExitCodes.Success;
+        }
+
+        // The command for an interrupted run must keep the digest under which that run has recorded its plan.
+        PlanDigest digest = reviewed ?? review.Digest;
+        if (!approval.IsGiven(Repeat(digest), $"Make {Count(review.Plan.Changes.Count)}?"))
+        {
+            return reportsDifference ? ExitCodes.Differs : ExitCodes.Success;
+        }
+
+        if (!approval.IsUnattended)
+        {
+            // The answer may have taken any time, and the order of the steps is safe only for the state that was read.
+            reviewed = digest;
+            review = await PlanAsync(client, file, path).ConfigureAwait(false);
+            Check(review, reviewed);
+        }
+
+        _output.Say($"Writing. If this is interrupted, this command continues:\n{Repeat(reviewed)}");
+        await WriteAsync(client, reviewed is null ? review.Plan.Steps : review.StepsWithRecord(digest)).ConfigureAwait(false);
+        _output.Say($"Made {Count(review.Plan.Changes.Count)}.");
+        return ExitCodes.Success;
+    }
+
+    private static string Count(int changes) => changes == 1 ? "1 change" : $"{changes} changes";
+
+    private static string? CallerOf(EtcdClientOptions options) => options.User
+        ?? (options.Tls is FileTlsOptions { Client.Own: { } own } ? CertifiedName.Of(own.Read().TargetCertificate).Text : null);
+
+    private static void Check(AccessReview review, PlanDigest? reviewed)
+    {
+        if (reviewed is { } digest && review.FindDifference(digest) is { } difference)
+        {
+            throw new CommandException(ExitCodes.Error,
+                $"{difference}. Nothing was written; make a new plan without --plan-digest");
+        }
+    }
+
+    private async Task<AccessReview> PlanAsync(EtcdClient client, AccessFile file, string path)
+    {
+        (AccessState now, ulong clusterId) = await AccessReader.ReadAsync(client).ConfigureAwait(false);
+        bool deletes = context.Flags.Get(s_delete);
+        try
+        {
+            return new(now, AccessTarget.Of(now, file, deletes, CallerOf(client.Options)), file, deletes, clusterId);
+        }
+        catch (InvalidDataException mistake)
+        {
+            throw ImportCommand.Refusal(path, mistake);
+        }
+    }
+
+    private string Repeat(PlanDigest? digest) => new SuggestedCommands(context).Repeat("auth import",
+        [s_digest, PlanApproval.ExitCode], digest is null ? [] : [$"--{s_digest.Name}={digest}"]);
+
+    private void Show(AccessReview review, AccessFile file)
+    {
+        AccessPlan plan = review.Plan;
+        foreach (AccessChange change in plan.Changes)
+        {
+            Print("step", $"{change}", json =>
+            {
+                json.WriteString("action", change.Action);
+                json.WriteString("subject", change.Subject);
+                json.WriteString("values", change.Values);
+            });
+        }
+
+        Print("plan", null, json =>
+        {
+            json.WriteString("planDigest", $"{review.Digest}");
+            json.WriteNumber("changes", plan.Changes.Count);
+            json.WriteNumber("temporaryRoles", plan.Bridges);
+        });
+        (bool Applies, string Text)[] notes =
+        [
+            (plan.Changes.Count == 0, "There is nothing to import."),
+            (plan.Changes.Count > 0, $"The plan has {Count(plan.Changes.Count)}. If the members issue JWTs, each change ends "
+                + "them all, and clients must log in again."),
+            (plan.Bridges > 0, $"Temporary roles that keep users' access meanwhile: {plan.Bridges}."),
+            (plan.Changes.Any(change => change is AccessChange.User { Exists: true }),
+                "A new user logs in by certificate, or after \"etcdctl user passwd\"."),
+            (review.Now.Limits is null && file.State.Limits is { Count: > 0 },
+                "The file's limits are skipped, because this member has none; they need a member of Quorate."),
+        ];
+        foreach ((_, string text) in notes.Where(note => note.Applies))
+        {
+            _output.Say(text);
+        }
+    }
+
+    private async Task WriteAsync(EtcdClient client, IReadOnlyList<AccessChange> steps)
+    {
+        int done = 0;
+        try
+        {
+            // One at a time, and never repeated: each step is safe only if those before it have been applied.
+            for (; done < steps.Count; done++)
+            {
+                _output.ShowProgress($"{done} of {steps.Count} calls made");
+                await steps[done].SendAsync(client).ConfigureAwait(false);
+            }
+        }
+        finally
+        {
+            _output.Flush();
+            Print("result", null, json =>
+            {
+                json.WriteBoolean("finished", done == steps.Count);
+                json.WriteNumber("calls", done);
+            });
+            if (done < steps.Count)
+            {
+                _output.Say($"Stopped after {done} of {steps.Count} calls, at:\n{steps[done]}\n"
+                    + "The command above continues safely.");
+            }
+        }
+    }
+
+    /// <param name="text">The line for people; null for none.</param>
+    private void Print(string type, string? text, Action<Utf8JsonWriter> fields)
+    {
+        if (context.IsJson)
+        {
+            JsonLine.Write(context.Terminal.Output, json =>
+            {
+                json.WriteString("type", type);
+                fields(json);
+            });
+        }
+        else if (text is not null)
+        {
+            context.Terminal.Output.WriteLine(text);
+        }
+    }
+}
