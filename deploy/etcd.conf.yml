@@ -90,6 +90,7 @@ data-dir: /var/lib/etcd/data
 #   client-key-file: ""
 #   client-cert-auth: true
 #   trusted-ca-file: /etc/etcd/ca.crt
+#   external-ca-file: ""        # a company's CAs, whose certificates log in as users other than root
 #   crl-file: ""                # revoked certificates
 #   allowed-cn: []              # names of which a client's certificate must have one
 #   allowed-hostname: []

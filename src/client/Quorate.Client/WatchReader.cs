@@ -37,6 +37,7 @@ internal sealed class WatchReader : IDisposable
     private readonly SemaphoreSlim _writing = new(1, 1);
     private AsyncDuplexStreamingCall<WatchRequest, WatchResponse>? _stream;
     private WatchSubscription? _subscription;
+    private IdleWatchProgress? _progress;
     private WatchEndpointAndToken? _route;
     private long _next;
     private int _failures;
@@ -83,9 +84,15 @@ internal sealed class WatchReader : IDisposable
 
     /// <summary>
     /// The watch shares a stream only with watches of the same purpose. Null, for proxies and tools, gives it its own stream,
-    /// with no read-ahead, no automatic progress requests, and no retry when a limit or a lack of memory refuses it.
+    /// with no read-ahead, and no retry when a limit or a lack of memory refuses it.
     /// </summary>
     public WatchPurpose? Purpose { get; init; }
+
+    /// <summary>
+    /// How often a watch without a <see cref="Purpose"/> requests a progress report by itself; null for never. It then resumes
+    /// at most two intervals in the past, however long it has been idle.
+    /// </summary>
+    public TimeSpan? ProgressInterval { get; init; }
 
     public StreamGroup Group { get; set; } = StreamGroup.Settled;
 
@@ -194,7 +201,23 @@ internal sealed class WatchReader : IDisposable
     }
 
     /// <summary>Asks the member to report its progress. A member that is still sending old changes may not answer.</summary>
-    public async Task RequestProgressAsync()
+    public Task RequestProgressAsync()
+    {
+        _progress?.NoteReaderRequest();
+        return SendProgressRequestAsync();
+    }
+
+    public void Dispose()
+    {
+        if (Interlocked.Exchange(ref _isDisposed, 1) == 0)
+        {
+            _progress?.Dispose();
+            _stream?.Dispose();
+            ClientTelemetry.Watches.Add(-1);
+        }
+    }
+
+    private async Task SendProgressRequestAsync()
     {
         await _writing.WaitAsync(CancellationToken.None).ConfigureAwait(false);
         try
@@ -212,15 +235,6 @@ internal sealed class WatchReader : IDisposable
         finally
         {
             _writing.Release();
-        }
-    }
-
-    public void Dispose()
-    {
-        if (Interlocked.Exchange(ref _isDisposed, 1) == 0)
-        {
-            _stream?.Dispose();
-            ClientTelemetry.Watches.Add(-1);
         }
     }
 
@@ -250,6 +264,12 @@ internal sealed class WatchReader : IDisposable
     {
         WatchCreateRequest request = _wanted.Clone();
         request.StartRevision = _next;
+        if (ProgressInterval is { } interval)
+        {
+            _progress ??= new IdleWatchProgress(interval, _client.Options.TimeProvider, SendProgressRequestAsync);
+            request.WatchId = IdleWatchProgress.WatchId;
+        }
+
         _subscription = Purpose is not { } purpose ? null : new WatchSubscription(_client.Watches, route, purpose, _failures)
         {
             Group = route.Connection.ChoosesWatchIds ? StreamGroup.Isolated() : Group,
@@ -311,6 +331,16 @@ internal sealed class WatchReader : IDisposable
     /// <summary>Updates the resume position from a response. Returns what to pass to the caller; null to keep reading.</summary>
     private async ValueTask<WatchResponse?> HandleAsync(WatchResponse response)
     {
+        if (_progress?.TryTake(response) == true)
+        {
+            return null;
+        }
+
+        if (_progress is not null && response.WatchId == IdleWatchProgress.WatchId)
+        {
+            response.WatchId = _wanted.WatchId;
+        }
+
         if (response.Canceled)
         {
             return await TryContinueAsync(response).ConfigureAwait(false) ? null : response;
@@ -539,10 +569,12 @@ internal sealed class WatchReader : IDisposable
 
     private void Close()
     {
-        if (_subscription?.Reached is { } header)
+        if ((_subscription?.Reached ?? _progress?.Reached) is { } header)
         {
             Advance(new WatchResponse { Header = header });
         }
+
+        _progress?.ForgetStream();
 
         // After a failure, the watch tries without fragments, because building them may be what has silenced the member.
         _needsFragments = _subscription is { IsDisplaced: true, NeedsFragments: true };

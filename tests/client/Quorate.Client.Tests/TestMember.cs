@@ -59,7 +59,7 @@ public sealed class TestMember : IAsyncDisposable
         string url = LocalSocket.Format(LocalSocket.In(directory));
         sockets.Bind([EtcdUrl.Parse(url)]);
         url = sockets.DequeueChosenPorts() is [var chosen] ? chosen.Bound : url;
-        var noTls = new TlsAcceptor(new() { CertFile = "", KeyFile = "" }, "client", checksAddress: false, EtcdLog.Default);
+        var noTls = new TlsAcceptor(new() { CertFile = "", KeyFile = "" }, TlsPort.Client, checksAddress: false, EtcdLog.Default);
         WebApplication application = await new HttpListeners(sockets, Supervisor.Default, EtcdLog.Default).StartAsync(
             [EtcdUrl.Parse(url)], ListenerKind.Client, noTls, built => api.Map(built), api.AddTo, api.TakeHttp2);
         return new TestMember(directory, application, member) { Endpoint = url };

@@ -1,8 +1,12 @@
+using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
+using Grpc.Core;
 using Quorate.Etcdctl.Commands;
+using Quorate.Protocol;
 using Quorate.Protocol.Transport.Issuing;
+using Quorate.Protocol.Transport.Tls;
 using Quorate.Server.Hosting;
 
 namespace Quorate.Tools.Tests;
@@ -62,6 +66,60 @@ public sealed class SecretCommandTests : IDisposable
         await SucceedsAsync($"cluster secret distrust ~/s {second}");
         await SucceedsAsync($"cluster secret distrust ~/s {second}");
         Assert.Equal("", await ListAsync());
+    }
+
+    [Fact]
+    public async Task Trust_drops_expired_CAs_and_an_old_root_is_withdrawn_without_blaming_its_namesake()
+    {
+        X509Certificate2 expired = new ExternalIssuer(_directory, "expired", days: -1).Certificate;
+        X509Certificate2 old = new ExternalIssuer(_directory).Certificate, next = new ExternalIssuer(_directory).Certificate;
+        await SucceedsAsync("cluster secret new ~/s");
+        ReloadingFile<ClusterSecret> secret = ClusterSecret.Open($"{_directory}/s");
+        await File.WriteAllTextAsync($"{_directory}/s",
+            secret.Read().WithExternal([expired, old], DateTimeOffset.UtcNow).Export());
+
+        Assert.Contains("has expired", (await RunAsync("cluster secret trust ~/s ~/expired-ca.crt")).Error);
+        await SucceedsAsync("cluster secret trust ~/s ~/company-ca.crt");
+        Assert.Equal([old, next], secret.Read().Clients.External);
+        await SucceedsAsync($"cluster secret distrust ~/s {ClusterSecret.FingerprintOf(old)}");
+    }
+
+    [Theory]
+    [InlineData("{0}\r\n{1}", true)]
+    [InlineData("{0}{1}", true)]
+    [InlineData("[{0} {1}]", false)]
+    [InlineData("\"{0}\n{1}\n\"", false)]
+    [InlineData("{0}\n{1}\n-----BEGIN CERT", false)]
+    public async Task A_file_of_CAs_is_taken_whole_or_refused(string form, bool isTaken)
+    {
+        await File.WriteAllTextAsync($"{_directory}/chain", string.Format(CultureInfo.InvariantCulture, form,
+            new ExternalIssuer(_directory, "one").Certificate.ExportCertificatePem(),
+            new ExternalIssuer(_directory, "two").Certificate.ExportCertificatePem()));
+        await SucceedsAsync("cluster secret new ~/s");
+
+        Assert.Equal(isTaken, (await RunAsync("cluster secret trust ~/s ~/chain")).Code == 0);
+        Assert.Equal(isTaken ? 2 : 0, ClusterSecret.Open($"{_directory}/s").Read().Clients.External.Count);
+        Assert.Equal(isTaken, (await RunAsync("cluster secret new ~/t --trust-client-ca=~/chain")).Code == 0);
+    }
+
+    [Theory]
+    [InlineData("0.10.0", 1, false, 1)]
+    [InlineData("0.10.0", 1, true, 0)]
+    [InlineData("0.10.0", 0, false, 0)]
+    [InlineData("0.11.0", 1, false, 0)]
+    public async Task Status_warns_of_external_CAs_without_authentication_before_an_upgrade(string release, long changed,
+        bool isEnabled, int expected)
+    {
+        await using FakeServer server = await FakeServer.StartAsync(new AuthStatusService(isEnabled));
+        await using Client.EtcdClient client = Quorate.Tests.Support.Patient.Client(server.Endpoint);
+        var member = new MemberObservation(1, "m", [], [], IsLearner: false, MemberCondition.Running)
+        {
+            IsLeader = true,
+            QuorateVersion = release,
+            Secret = new() { ExternalChanged = changed },
+        };
+
+        Assert.Equal(expected, (await ExternalCaUpgradeAdvice.FindAsync([member], client)).Count);
     }
 
     [Fact]
@@ -266,5 +324,11 @@ public sealed class SecretCommandTests : IDisposable
     {
         (int code, _, string error) = await RunAsync(command);
         Assert.Equal((0, ""), (code, error));
+    }
+
+    private sealed class AuthStatusService(bool isEnabled) : Protocol.Auth.AuthBase
+    {
+        public override Task<AuthStatusResponse> AuthStatus(AuthStatusRequest request, ServerCallContext context) =>
+            Task.FromResult(new AuthStatusResponse { Enabled = isEnabled });
     }
 }

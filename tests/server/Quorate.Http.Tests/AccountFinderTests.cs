@@ -3,9 +3,11 @@ using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
 using Quorate.Http.Http2;
+using Quorate.Http.Tls;
 
 namespace Quorate.Http.Tests;
 
@@ -48,7 +50,7 @@ public sealed class AccountFinderTests
         isOn = true;
         using X509Certificate2 certificate = Certificate();
         Assert.Same(first.ChargesOf(null).Account, second.ChargesOf("forged").Account);
-        Assert.NotSame(first.Own, finder.Connect(certificate, null).Own);
+        Assert.NotSame(first.Own, finder.Connect(HolderOf(certificate), null).Own);
 
         // A login on a new connection is served although the other connections have used up the memory budget.
         Assert.True(first.Own.Reserve(evict: null).TryAdd(finder.Accounts.Budget.Limit / 5 * 4));
@@ -60,9 +62,12 @@ public sealed class AccountFinderTests
     public void Connections_with_the_same_client_certificate_count_as_one_client_for_memory_and_CPU_limits()
     {
         using X509Certificate2 first = Certificate(), second = Certificate();
-        Assert.Same(_finder.Connect(first, null).Own, _finder.Connect(first, null).Own);
-        Assert.NotSame(_finder.Connect(first, null).Own, _finder.Connect(second, null).Own);
+        Assert.Same(_finder.Connect(HolderOf(first), null).Own, _finder.Connect(HolderOf(first), null).Own);
+        Assert.NotSame(_finder.Connect(HolderOf(first), null).Own, _finder.Connect(HolderOf(second), null).Own);
     }
+
+    private static VerifiedCaller HolderOf(X509Certificate2 certificate) =>
+        new(new TlsConnectionFeature { ClientCertificate = certificate }, CallerAuthorities.StandingOfTrusted(certificate));
 
     private static X509Certificate2 Certificate()
     {

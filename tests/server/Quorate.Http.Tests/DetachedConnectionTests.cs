@@ -88,7 +88,7 @@ public sealed class DetachedConnectionTests : IAsyncDisposable
         _sockets.Bind([EtcdUrl.Parse($"{scheme}://127.0.0.1:0")]);
         string url = _sockets.DequeueChosenPorts().Single().Bound;
         (string certificate, string key) = SelfSignedCertificate.Ensure(_directory.FullName, ["127.0.0.1"], 1, log);
-        var gate = new TlsAcceptor(new TlsFiles { CertFile = certificate, KeyFile = key }, "client", checksAddress: false, log);
+        var gate = new TlsAcceptor(new() { CertFile = certificate, KeyFile = key }, TlsPort.Client, checksAddress: false, log);
         var server = new Http2Server(_ => Task.CompletedTask, _ => null, limits, new AccountFinder(new Accounts()));
         var detached = new TaskCompletionSource<ConnectionContext>(TaskCreationOptions.RunContinuationsAsynchronously);
         _application = await new HttpListeners(_sockets, Supervisor.Default, log).StartAsync([EtcdUrl.Parse(url)],

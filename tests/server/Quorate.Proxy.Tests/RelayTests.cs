@@ -210,7 +210,7 @@ public sealed class RelayTests : IAsyncDisposable
         using var sockets = new BoundSockets(reusesPort: false);
         sockets.Bind([EtcdUrl.Parse("http://127.0.0.1:0")]);
         string url = sockets.DequeueChosenPorts().Single().Bound;
-        var noTls = new TlsAcceptor(new() { CertFile = "", KeyFile = "" }, "client", checksAddress: false, EtcdLog.Default);
+        var noTls = new TlsAcceptor(new() { CertFile = "", KeyFile = "" }, TlsPort.Client, checksAddress: false, EtcdLog.Default);
         WebApplication proxy = new HttpListeners(sockets, accounts.Supervisor, EtcdLog.Default).Build([EtcdUrl.Parse(url)],
             ListenerKind.ClientGrpc, noTls, _ => { }, takeHttp2: port => KestrelHttp2HandOver.Attach(port, () => server));
         Array.ForEach<IAsyncDisposable>([member, client, wide, proxy], _running.Push);

@@ -34,7 +34,7 @@ internal static class SecretRotationCheck
         if (Array.FindAll(holders, member => member.Secret!.ExternalChanged != newest.Secret!.ExternalChanged) is [_, ..] behind)
         {
             return new Concern(ConcernKind.SecretRotation, 0, "The last change of the external client CAs is missing on "
-                + $"{Labels(behind)}. Copy the cluster secret of {newest.Label} there, and upgrade members of 0.9.0");
+                + $"{Labels(behind)}. Copy the cluster secret of {newest.Label} there");
         }
 
         return latest.TrustsPrevious ? Retirement(members, holders) : null;

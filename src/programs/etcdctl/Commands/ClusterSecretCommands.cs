@@ -43,8 +43,8 @@ internal static class ClusterSecretCommands
             "etcdctl --endpoints=10.0.0.1 cluster secret retire cluster.secret",
             flags => flags.Add(s_force, CommonFlags.SimpleOrJson), RetireAsync),
         new("cluster secret trust", "<file> <CA file> [options]",
-            "Adds external client CAs to a cluster secret. Their certificates can log in as any user except root, and they stay "
-            + "through rotations",
+            "Adds external client CAs to a cluster secret. Their certificates can log in as any user except root, while "
+            + "authentication is enabled. They stay through rotations, and each run drops those that have expired",
             "etcdctl cluster secret trust cluster.secret company-ca.crt", flags => flags.Add(CommonFlags.SimpleOrJson),
             context => Task.FromResult(Trust(context))),
         new("cluster secret distrust", "<file> <CA file or fingerprint> [options]",
@@ -60,14 +60,16 @@ internal static class ClusterSecretCommands
     private static int Create(CtlContext context)
     {
         string path = ReadPath(context);
-        var secret = ClusterSecret.Create(DateTimeOffset.UtcNow, context.Flags.Get(Lifetime), ReadCas(s_trustPeerCa),
-            ReadCas(s_trustClientCa));
+        var secret = ClusterSecret.Create(DateTimeOffset.UtcNow, context.Flags.Get(Lifetime), CasOf(s_trustPeerCa),
+            CasOf(s_trustClientCa));
         PrivateFile.Create(path, secret.Export());
         return Print(context, secret, $"Created {path}. Copy it to each member, and start them with --cluster-secret.");
 
-        X509Certificate2Collection ReadCas(Flag<string> flag) =>
-            context.Flags.Get(flag) is { Length: > 0 } file ? PemFile.Certificates(file, PemFile.Read(file)) : [];
+        X509Certificate2Collection CasOf(Flag<string> flag) =>
+            context.Flags.Get(flag) is { Length: > 0 } file ? ReadCas(file) : [];
     }
+
+    private static X509Certificate2Collection ReadCas(string file) => PemFile.AllAuthorities(file, PemFile.Read(file));
 
     private static int Rotate(CtlContext context)
     {
@@ -120,7 +122,7 @@ internal static class ClusterSecretCommands
     {
         (string path, string file) = ReadPathAndCa(context);
         ClusterSecret secret = ClusterSecret.Open(path).Read();
-        X509Certificate2Collection added = PemFile.Certificates(file, PemFile.Read(file));
+        X509Certificate2Collection added = ReadCas(file);
         foreach (X509Certificate2 ca in added)
         {
             string? fault = ca.Extensions.OfType<X509BasicConstraintsExtension>().Any(each => each.CertificateAuthority) switch
@@ -135,15 +137,22 @@ internal static class ClusterSecretCommands
             }
         }
 
-        return ReplaceExternal(context, path, secret, secret.Clients.External.UnionBy(added, ClusterSecret.FingerprintOf));
+        if (added.All(HasExpired))
+        {
+            throw new CommandException(ExitCodes.Error, $"every CA in {file} has expired");
+        }
+
+        return ReplaceExternal(context, path, secret,
+            secret.Clients.External.UnionBy(added, ClusterSecret.FingerprintOf).Where(ca => !HasExpired(ca)));
+
+        static bool HasExpired(X509Certificate2 ca) => ca.NotAfter.ToUniversalTime() < DateTime.UtcNow;
     }
 
     private static int Distrust(CtlContext context)
     {
         (string path, string which) = ReadPathAndCa(context);
         ClusterSecret secret = ClusterSecret.Open(path).Read();
-        IEnumerable<string> withdrawn = File.Exists(which)
-            ? PemFile.Certificates(which, PemFile.Read(which)).Select(ClusterSecret.FingerprintOf) : [which];
+        IEnumerable<string> withdrawn = File.Exists(which) ? ReadCas(which).Select(ClusterSecret.FingerprintOf) : [which];
         X509Certificate2[] kept = [.. secret.Clients.External.ExceptBy(withdrawn, ClusterSecret.FingerprintOf)];
 
         // Without any external CA, the command is a repetition, which a file that has lost the time of the last change needs.
@@ -156,12 +165,17 @@ internal static class ClusterSecretCommands
         IEnumerable<string> warnings =
             from ca in secret.Clients.External.Except(kept)
             from other in kept.Concat(secret.Clients.Previous)
-            where other.Subject == ca.Issuer || other.GetPublicKeyString() == ca.GetPublicKeyString()
+            where HasSigned(other, ca) || other.GetPublicKeyString() == ca.GetPublicKeyString()
             select $"Warning: callers of {GoText.Quote(ca.Subject)} may still be admitted, until you also withdraw or retire "
                 + $"{GoText.Quote(other.Subject)} ({ClusterSecret.FingerprintOf(other)}).";
         warnings.ToList().ForEach(Console.Error.WriteLine);
         return ReplaceExternal(context, path, secret, kept);
     }
+
+    /// <summary>The name is no proof, because the successive roots of an issuer often share theirs.</summary>
+    private static bool HasSigned(X509Certificate2 issuer, X509Certificate2 certificate) => issuer.Subject == certificate.Issuer
+        && ParsedCertificate.TryParse(issuer, out _) is { } signer
+        && CertificateSignature.GetError(certificate, signer, OpenSsl.IsAvailable) is null;
 
     private static int ReplaceExternal(CtlContext context, string path, ClusterSecret secret, IEnumerable<X509Certificate2> cas)
     {

@@ -36,7 +36,11 @@ internal static class MemberStatusCommand
 
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         ClusterVerdict verdict = await client.GetVerdictAsync().ConfigureAwait(false);
-        IReadOnlyList<Concern> concerns = await CompactionAdvice.AddAsync(verdict, client).ConfigureAwait(false);
+        IReadOnlyList<Concern> concerns =
+        [
+            .. await CompactionAdvice.AddAsync(verdict, client).ConfigureAwait(false),
+            .. await ExternalCaUpgradeAdvice.FindAsync(verdict.Members, client).ConfigureAwait(false),
+        ];
         Printer printer = context.Printer;
         bool isForPeople = context.Format is "simple" or "table";
         if (isForPeople)
@@ -57,7 +61,7 @@ internal static class MemberStatusCommand
         return verdict switch
         {
             { FailureTolerance: < 0 } => IsDown,
-            { Concerns: [] } => ExitCodes.Success,
+            _ when concerns.Count == 0 => ExitCodes.Success,
             _ => verdict.Concerns.Any(concern => concern.IsFault) ? HasFault : HasAdvice,
         };
     }

@@ -27,7 +27,12 @@ internal sealed class WatchGroup(EtcdClient client) : IAsyncDisposable
     /// </param>
     public Task AddAsync(WatchCreateRequest request, Func<WatchResponse, Task<int>> handle)
     {
-        var reader = new WatchReader(client, request, _closing.Token) { NeedsLeader = true, ReportsCreation = true };
+        var reader = new WatchReader(client, request, _closing.Token)
+        {
+            NeedsLeader = true,
+            ReportsCreation = true,
+            ProgressInterval = TimeSpan.FromSeconds(2),
+        };
         _readers.Add(reader);
         var created = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         return Task.WhenAny(created.Task, FollowAsync(reader, created, handle));

@@ -1,5 +1,4 @@
 using System.Net;
-using System.Security.Cryptography.X509Certificates;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http;
 using Quorate.Fairness;
@@ -34,23 +33,23 @@ internal sealed class AccountFinder(Accounts accounts)
     public Func<string, string?> UserOfToken { get; init; } = _ => null;
 
     /// <summary>Returns the user that a certificate stands for; null if certificates do not identify users.</summary>
-    public Func<X509Certificate2, string?> UserOfCertificate { get; init; } = _ => null;
+    public Func<CallerStanding, string?> UserOfCertificate { get; init; } = _ => null;
 
     /// <summary>Returns the name under which the holder of a certificate appears in records of calls.</summary>
-    public Func<X509Certificate2, string> NameOfCertificate { get; init; } = _ => "";
+    public Func<CallerStanding, string> NameOfCertificate { get; init; } = _ => "";
 
     /// <summary>Creates the object that finds the accounts for the calls of a new connection.</summary>
-    /// <param name="certificate">The client's certificate; null if it has none.</param>
+    /// <param name="verified">Null if the client has no certificate.</param>
     /// <param name="countWaiting">
     /// Called with 1 when a call begins to wait for admission, and with -1 afterwards; may be null.
     /// </param>
-    public ConnectionAccounts Connect(X509Certificate2? certificate, Action<int>? countWaiting, EndPoint? remote = null,
+    public ConnectionAccounts Connect(VerifiedCaller? verified, Action<int>? countWaiting, EndPoint? remote = null,
         ConnectionHeapBytes? footprint = null)
     {
-        Account? certified = certificate is null
+        Account? certified = verified is null
             ? null
-            : accounts.Of(UserOfCertificate(certificate) ?? $"certificate {certificate.Thumbprint}");
-        var caller = new Caller(certificate is null ? "" : NameOfCertificate(certificate), remote) { Footprint = footprint };
+            : accounts.Of(UserOfCertificate(verified.Standing) ?? $"certificate {verified.ClientCertificate?.Thumbprint}");
+        var caller = new Caller(verified is null ? "" : NameOfCertificate(verified.Standing), remote) { Footprint = footprint };
         return new ConnectionAccounts(this, certified, countWaiting, caller);
     }
 
@@ -66,7 +65,7 @@ internal sealed class AccountFinder(Accounts accounts)
         return ConnectionOf(http).ChargesOf(token);
     }
 
-    private ConnectionAccounts Connect(HttpContext http) => Connect(http.Connection.ClientCertificate, countWaiting: null,
+    private ConnectionAccounts Connect(HttpContext http) => Connect(VerifiedCaller.Of(http.Features), countWaiting: null,
         http.Connection.RemoteIpAddress is { } address ? new IPEndPoint(address, http.Connection.RemotePort) : null,
         http.Features.Get<ConnectionHeapBytes>());
 

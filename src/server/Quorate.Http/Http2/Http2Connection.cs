@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Net.Sockets;
+using Grpc.Core;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
@@ -19,7 +20,7 @@ namespace Quorate.Http.Http2;
 /// <see cref="FrameSender"/> take it. It guards <see cref="OutgoingFrameBuffer"/>, <see cref="StreamTable"/>,
 /// <see cref="ReceiveWindows"/>, <see cref="ShutdownDeliveryCheck"/> and <see cref="ResponseScheduler"/>, which never lock.
 /// </remarks>
-internal sealed class Http2Connection
+internal sealed class Http2Connection : IRunningCalls
 {
     private static readonly TimeSpan s_lingerTime = TimeSpan.FromSeconds(1);
 
@@ -39,7 +40,7 @@ internal sealed class Http2Connection
     {
         Context = context;
         Server = server;
-        Accounts = server.AccountFinder.Connect(context.Features.Get<ITlsConnectionFeature>()?.ClientCertificate, CountWaiting,
+        Accounts = server.AccountFinder.Connect(VerifiedCaller.Of(context.Features), CountWaiting,
             context.RemoteEndPoint, context.Features.Get<ConnectionHeapBytes>());
         _keepAlive = new KeepAliveTimer(server.Limits, hasTls: context.Features.Get<ITlsConnectionFeature>() is not null);
         long share = server.NextShare;
@@ -69,6 +70,8 @@ internal sealed class Http2Connection
     /// <summary>Is created on first use. The connection's lock guards it.</summary>
     public DelayedRefusals Refusals => field ??= new(_gate, _writer, _streams, _sender, _goAway);
 
+    public bool IsEmpty => ListStreams().Length == 0;
+
     /// <summary>
     /// Handles requests until either side closes the connection. It does not pause reading while calls are busy, because the next
     /// frame may be the data, the cancellation or the window update that a running call waits for.
@@ -95,6 +98,7 @@ internal sealed class Http2Connection
             {
                 // Send the settings before any response, because the client expects them first.
                 SendSettings();
+                VerifiedCaller.Of(Features)?.Http2 = this;
             }
 
             while (isOpen && !_sender.IsBroken)
@@ -138,6 +142,16 @@ internal sealed class Http2Connection
         lock (_gate)
         {
             return [.. _streams.Open.Where(stream => stream.Exchange is null).Select(stream => stream.Call).OfType<ClientCall>()];
+        }
+    }
+
+    public void RefuseNewCalls() => Accounts.Own.Supervisor.Observe("connection", GoAwayAsync());
+
+    public void ResetAllExcept(IReadOnlyCollection<ServerCallContext> kept)
+    {
+        foreach (Http2Stream stream in ListStreams().Where(each => each.Call is null || !kept.Contains(each.Call)))
+        {
+            Responses.Reject(stream, CallEnding.ResetOf(stream));
         }
     }
 
@@ -383,6 +397,14 @@ internal sealed class Http2Connection
 
     private async Task ShutDownAsync()
     {
+        Task closing = GoAwayAsync();
+        NoteStopping();
+        await closing.ConfigureAwait(false);
+        NoteStopping(); // for the calls that were on their way
+    }
+
+    private Task GoAwayAsync()
+    {
         Task closing;
         lock (_gate)
         {
@@ -390,22 +412,22 @@ internal sealed class Http2Connection
         }
 
         _sender.Send();
-        NoteStopping();
-        await closing.ConfigureAwait(false);
-        NoteStopping(); // for the calls that were on their way
+        return closing;
     }
 
     private void NoteStopping()
     {
-        Http2Stream[] streams;
-        lock (_gate)
-        {
-            streams = [.. _streams.Open];
-        }
-
-        foreach (Http2Stream stream in streams)
+        foreach (Http2Stream stream in ListStreams())
         {
             stream.Call?.NoteStopping();
+        }
+    }
+
+    private Http2Stream[] ListStreams()
+    {
+        lock (_gate)
+        {
+            return [.. _streams.Open];
         }
     }
 

@@ -1,14 +1,15 @@
 using System.Net;
 using System.Security.Cryptography.X509Certificates;
+using Quorate.Http.Callers;
 using Quorate.Protocol.Transport.Issuing;
 using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Http.Tls;
 
 /// <summary>
-/// Records the certificates with which callers are connected to one port of a member that has a cluster secret. TLS checks a
-/// certificate only in the handshake, and connections can last for months. This record shows who still depends on a CA, and
-/// allows those connections to be closed when the CA is retired.
+/// Records the certificates with which callers are connected to one port of a member that has a cluster secret or external
+/// CAs. TLS checks a certificate only in the handshake, and connections can last for months. This record shows who still depends
+/// on a CA, and allows those connections to be closed when the CA is retired.
 /// </summary>
 /// <param name="memory">How long a caller is remembered after its last connection from an address has closed.</param>
 internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider time)
@@ -26,12 +27,17 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
     private readonly Dictionary<string, (Caller Caller, long Timestamp)> _closed = [];
     private readonly Dictionary<string, (Caller Caller, long Timestamp)> _expiring = [];
 
+    /// <summary>The refused callers whose certificates are short-lived or from an external CA.</summary>
+    public LapsedCallerTable Lapsed { get; } = new(time);
+
     /// <summary>Registers a connection until the result is disposed.</summary>
     /// <param name="chain">The encoded certificates that were accepted.</param>
     /// <param name="close">Closes the connection. It is called once if those certificates are no longer trusted.</param>
-    public IDisposable Add(Caller caller, IReadOnlyList<byte[]> chain, Action close)
+    /// <param name="verified">Gets the caller's new standing when the CAs change; null for a dialed connection.</param>
+    public IDisposable Add(Caller caller, IReadOnlyList<byte[]> chain, Action close, VerifiedCaller? verified = null)
     {
-        var entry = new Entry(this, caller, chain, close);
+        var entry = new Entry(this, caller, chain, close, verified);
+        Lapsed.Remove(caller);
         lock (_lock)
         {
             _open.Add(entry);
@@ -76,15 +82,24 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
     /// Remembers a refused caller, so that it can be listed as expired. This is done only if its certificate has expired and
     /// would have been accepted at its last valid moment, because an untrusted certificate can claim any name.
     /// </summary>
-    public void AddRefused(IReadOnlyList<X509Certificate2> sent, EndPoint? source, TrustAnchors anchors)
+    public void AddRefused(IReadOnlyList<X509Certificate2> sent, EndPoint? source, CallerAuthorities authorities)
     {
         DateTime end = sent[0].NotAfter.ToUniversalTime();
-        if (end < time.GetUtcNow().UtcDateTime && anchors.GetError(sent, CertificateTrust.ClientUsage, end) is null)
+        if (end >= time.GetUtcNow().UtcDateTime || authorities.Verify(sent, end, out _) is not { } standing)
         {
-            lock (_lock)
-            {
-                RememberIfExpiring(Caller.Of(sent[0], source));
-            }
+            return;
+        }
+
+        var caller = Caller.Of(sent[0], source, standing);
+        if (caller.IsShortLived || caller.IsExternal)
+        {
+            Lapsed.Add(caller);
+            return;
+        }
+
+        lock (_lock)
+        {
+            RememberIfExpiring(caller);
         }
     }
 
@@ -119,11 +134,12 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
     }
 
     /// <summary>
-    /// Closes the connections whose certificates this CA would not have accepted. Each certificate is checked as of the time of
+    /// Closes the connections whose certificates these CAs would not have accepted. Each certificate is checked as of the time of
     /// its handshake, so a connection is not closed merely because its certificate has expired since.
     /// </summary>
+    /// <param name="admitsExternal">Whether callers that only an external CA vouches for may make calls at present.</param>
     /// <returns>The callers of the closed connections.</returns>
-    public IReadOnlyList<Caller> CloseUntrusted(CertificateAuthority authority)
+    public IReadOnlyList<Caller> CloseUntrusted(CallerAuthorities authorities, bool admitsExternal = true)
     {
         Entry[] entries;
         lock (_lock)
@@ -131,7 +147,7 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
             entries = [.. _open];
         }
 
-        Entry[] untrusted = Array.FindAll(entries, each => !each.IsTrustedBy(authority));
+        Entry[] untrusted = Array.FindAll(entries, each => !each.MayStay(authorities, admitsExternal));
         lock (_lock)
         {
             _open.ExceptWith(untrusted);
@@ -186,33 +202,70 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
             new(Identity.OwnerOf(certificate), (source as IPEndPoint)?.Address, certificate.Issuer,
                 CallerLifetime.ExpiryOf(certificate), Identity.IsOfHolder(certificate), DateTime.UtcNow);
 
+        /// <summary>A holder of the secret renews its certificate in memory, and needs no reminder.</summary>
+        public static Caller Of(X509Certificate2 certificate, EndPoint? source, CallerStanding standing) =>
+            Of(certificate, source) with
+            {
+                IsExternal = standing.IsExternal,
+                IsShortLived = !standing.FollowsEtcd && CallerLifetime.IsShort(certificate)
+                    && !(Identity.IsOfHolder(certificate) && ClusterSecret.IsNameOfCa(certificate.Issuer)),
+            };
+
         public override string ToString() => Address is null ? Owner : $"{Owner} at {Address}";
     }
 
-    private sealed class Entry(CallerCertificateRegistry registry, Caller caller, IReadOnlyList<byte[]> chain, Action close)
-        : IDisposable
+    private sealed class Entry(CallerCertificateRegistry registry, Caller caller, IReadOnlyList<byte[]> chain, Action close,
+        VerifiedCaller? verified) : IDisposable
     {
-        private CertificateAuthority? _trusting;
+        private readonly bool _beganAsOnlyExternal = verified is { Standing.IsOnlyExternal: true };
+        private CallerAuthorities? _trusting;
 
         public Caller Caller { get; private set; } = caller;
 
-        public bool IsTrustedBy(CertificateAuthority authority)
+        public bool MayStay(CallerAuthorities authorities, bool admitsExternal)
         {
-            if (_trusting != authority)
+            if (_trusting != authorities && !VerifyAgain(authorities))
             {
-                X509Certificate2[] sent = [.. chain.Select(X509CertificateLoader.LoadCertificate)];
-                bool isExternal = false;
-                string? error = Caller.IsDialed ? authority.Anchors.GetError(sent, CertificateTrust.ServerUsage, Caller.Accepted)
-                    : authority.GetCallerError(sent, Caller.Accepted, out isExternal);
-                (_trusting, Caller) = error is null ? (authority, Caller with { IsExternal = isExternal }) : (null, Caller);
-                Array.ForEach(sent, each => each.Dispose());
+                return false;
             }
 
-            return _trusting is not null;
+            _trusting = authorities;
+
+            // Streams end with authentication only if they began under that rule. Older ones end with their connection.
+            bool hasBecomeOnlyExternal = !_beganAsOnlyExternal && verified is { Standing.IsOnlyExternal: true };
+            return admitsExternal || !hasBecomeOnlyExternal;
         }
 
         public void Close() => close();
 
         public void Dispose() => registry.Remove(this);
+
+        private bool VerifyAgain(CallerAuthorities authorities)
+        {
+            X509Certificate2[] sent = [.. chain.Select(X509CertificateLoader.LoadCertificate)];
+            try
+            {
+                return Caller.IsDialed
+                    ? authorities.Trusted.GetError(sent, CertificateTrust.ServerUsage, Caller.Accepted) is null
+                    : TryAdopt(authorities.Verify(sent, Caller.Accepted, out _));
+            }
+            finally
+            {
+                Array.ForEach(sent, each => each.Dispose());
+            }
+        }
+
+        /// <summary>A connection cannot change its name, because its running calls belong to the earlier one.</summary>
+        private bool TryAdopt(CallerStanding? standing)
+        {
+            if (standing is null || (verified is not null && verified.Standing.Name != standing.Name))
+            {
+                return false;
+            }
+
+            Caller = Caller with { IsExternal = standing.IsExternal };
+            verified?.Standing = standing;
+            return true;
+        }
     }
 }

@@ -2,7 +2,7 @@ using System.Net;
 
 namespace Quorate.Http.Tls;
 
-/// <summary>Keeps a peer that is refused for days from filling the log. Thread-safe.</summary>
+/// <summary>Keeps a caller that is refused for days from filling the log. Thread-safe.</summary>
 internal sealed class RejectionLogLimiter(TimeProvider time)
 {
     private const int LinesPerMinute = 3;
@@ -16,11 +16,14 @@ internal sealed class RejectionLogLimiter(TimeProvider time)
     /// Counts a rejected connection. Returns true if the same address, certificate and reason have already occurred three times
     /// in this minute, so that another warning is not needed.
     /// </summary>
-    public bool IsRepeated(TlsHandshakeState attempt)
+    public bool IsRepeated(TlsHandshakeState attempt) =>
+        IsRepeated((attempt.Caller as IPEndPoint)?.Address, attempt.Certificate?.Description, attempt.Reason);
+
+    /// <inheritdoc cref="IsRepeated(TlsHandshakeState)"/>
+    public bool IsRepeated(IPAddress? address, string? certificate, string reason)
     {
         // Compare only the letters of the reason, because it can contain the current time.
-        (IPAddress?, string?, string) key = ((attempt.Caller as IPEndPoint)?.Address, attempt.Certificate?.Description,
-            string.Concat(attempt.Reason.Where(char.IsLetter)));
+        (IPAddress?, string?, string) key = (address, certificate, string.Concat(reason.Where(char.IsLetter)));
         lock (_lock)
         {
             if (time.GetElapsedTime(_start).TotalMinutes >= 1 || _counts.Count >= MaxCounted)

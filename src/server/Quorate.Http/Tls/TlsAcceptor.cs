@@ -6,11 +6,12 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Quorate.Diagnostics.Logging;
+using Quorate.Http.Callers;
 using Quorate.Http.Listening;
-using Quorate.Protocol.Transport.Issuing;
 using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Http.Tls;
@@ -18,20 +19,16 @@ namespace Quorate.Http.Tls;
 /// <summary>
 /// Performs the TLS handshake of incoming connections, refuses unauthorised ones, and logs the reason (spec 06 §10.2).
 /// </summary>
-/// <param name="side">
-/// "client" or "peer", for the log. With "peer", repeated warnings are limited, a refused caller gets a note that says so, no
-/// connection ends with its certificate, and those of members that hold the cluster secret are never aborted.
-/// </param>
 /// <param name="checksAddress">Whether a certificate must be valid for the address from which its owner connects (§10.3).</param>
-internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress, EtcdLog log)
+internal sealed class TlsAcceptor(TlsFiles tls, TlsPort port, bool checksAddress, EtcdLog log)
 {
     private static readonly TimeSpan s_handshakeTime = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan s_lingerTime = TimeSpan.FromSeconds(1);
-    private static readonly TimeSpan s_drainTime = TimeSpan.FromSeconds(10);
     private static readonly PeerAddressCheck s_addressRule = new();
 
     private readonly IReadOnlyList<TlsCipherSuite> _suites = CipherSuiteNames.Parse(tls.CipherSuites);
     private readonly RejectionLogLimiter _repeated = new(TimeProvider.System);
+    private readonly RenewalTable _renewals = new();
 
     /// <summary>Whether the listener refuses HTTP/2 on purpose, so that attempts at it are not worth a warning.</summary>
     public bool RefusesHttp2 { get; init; }
@@ -116,7 +113,7 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
 
     private async Task CloseRefusedAsync(IDuplexPipe transport, TlsHandshakeState attempt)
     {
-        if (side == "peer" && attempt is { IsChecked: true, Refusal: not null })
+        if (port == TlsPort.Peer && attempt is { IsChecked: true, Refusal: not null })
         {
             await transport.Output.WriteAsync(CertRefusalDetectingStream.Note).ConfigureAwait(false);
         }
@@ -178,27 +175,21 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
 
         // Where HandshakeAlerts is installed, this method is called twice for the same certificate, first by OpenSSL during the
         // handshake and then by .NET. Skip the second verification.
-        if (attempt.Accepted is { } accepted && certificate.RawDataMemory.Span.SequenceEqual(accepted))
+        if (attempt.Admission?.Is(certificate) == true)
         {
             return true;
         }
 
-        attempt.Refusal = tls.GetClientValidationError(sent, chain, out bool isExternal);
-        attempt.Accepted = attempt.Refusal is null ? certificate.RawData : null;
-
-        // Only a cluster secret ensures that nobody else has the subject of its holders.
-        bool isShortLived = side == "client" && CallerLifetime.IsShort(certificate)
-            && !(tls.Issued is not null && Identity.IsOfHolder(certificate));
-        attempt.End = isShortLived ? certificate.NotAfter.ToUniversalTime() : null;
-        if (attempt.Refusal is null && tls.Callers is not null)
+        attempt.Refusal = tls.GetClientValidationError(sent, chain, out CallerStanding? standing);
+        if (attempt.Refusal is null)
         {
-            var caller = CallerCertificateRegistry.Caller.Of(certificate, attempt.Caller);
-            attempt.Registration =
-                (caller with { IsExternal = isExternal, IsShortLived = isShortLived }, [.. sent.Select(each => each.RawData)]);
+            var caller = CallerCertificateRegistry.Caller.Of(certificate, attempt.Caller, standing!);
+            attempt.Admission = new AdmittedCertificate(standing!, caller, [.. sent.Select(each => each.RawData)]);
         }
-        else if (!isShortLived)
+        else
         {
-            tls.Callers?.AddRefused(sent, attempt.Caller, tls.Issued!.Issuer.Anchors);
+            attempt.Admission = null;
+            tls.Callers?.AddRefused(sent, attempt.Caller, tls.ReadAuthorities()!);
         }
 
         if (attempt.Refusal is not null || checksAddress)
@@ -219,7 +210,7 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
         TlsHandshakeState.Current.Value = null;
         OpenSslConnection.ReleaseIdleBuffers(attempt.Stream);
         attempt.CountNative(ContextSize);
-        attempt.Refusal ??= tls.DemandsCertificate && attempt.Accepted is null ? TlsHandshakeState.NoCertificate : null;
+        attempt.Refusal ??= tls.DemandsCertificate && attempt.Admission is null ? TlsHandshakeState.NoCertificate : null;
         if (checksAddress && attempt.Certificate is { } certificate && tls.ChecksAddressOf(certificate)
             && connection.RemoteEndPoint is IPEndPoint caller)
         {
@@ -230,50 +221,42 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
         if (attempt.Refusal is null)
         {
             attempt.IsAdmitted = true;
-            await (attempt is { Registration: null, End: null } ? next(connection)
-                : ServeWhileValidAsync(connection, next, attempt)).ConfigureAwait(false);
+            await ServeAsync(connection, next, attempt).ConfigureAwait(false);
         }
     }
 
-    /// <summary>
-    /// Serves a connection until the CA of its certificate is no longer trusted, or until shortly before a short-lived
-    /// certificate expires. The connection is then asked to close gracefully, so that a caller with new credentials reconnects
-    /// without a failed call. If it is still open ten seconds later or at the expiry, it is aborted. Connections between members
-    /// that hold the cluster secret are not aborted, because the proposals in flight would be lost.
-    /// </summary>
-    private async Task ServeWhileValidAsync(ConnectionContext connection, ConnectionDelegate next, TlsHandshakeState attempt)
+    private Task ServeAsync(ConnectionContext connection, ConnectionDelegate next, TlsHandshakeState attempt)
     {
-        TimeSpan Left() => TimeSpan.FromTicks(Math.Max(((attempt.End ?? DateTime.MaxValue) - DateTime.UtcNow).Ticks, 0));
-        static TimeSpan AtMostDrainTime(TimeSpan time) => time < s_drainTime ? time : s_drainTime;
-
-        var distrusted = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        using IDisposable? registration =
-            attempt.Registration is var (caller, chain) ? tls.Callers!.Add(caller, chain, distrusted.SetResult) : null;
-        IConnectionLifetimeNotificationFeature? lifetime = connection.Features.Get<IConnectionLifetimeNotificationFeature>();
-        Task serving = next(connection);
-
-        // A caller that has not renewed yet comes back with the same certificate. The notice takes at most a quarter of the time
-        // that is left, so it gets further chances to move, but only a few.
-        TimeSpan left = Left();
-        Task undisturbed = Task.WhenAny(serving, distrusted.Task)
-            .WaitAsync(attempt.End is null ? Timeout.InfiniteTimeSpan : left - AtMostDrainTime(left / 4));
-        await undisturbed.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        if (!serving.IsCompleted)
+        if (attempt.Admission is not { } admission)
         {
-            attempt.HasNotice = true;
-            if (!attempt.IsHttp1)
-            {
-                lifetime?.RequestClose();
-            }
-
-            await serving.WaitAsync(AtMostDrainTime(Left())).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            if (!serving.IsCompleted && !(side == "peer" && attempt.Registration is { Caller.HoldsSecret: true }))
-            {
-                connection.Abort();
-            }
+            return next(connection);
         }
 
-        await serving.ConfigureAwait(false);
+        var caller = new VerifiedCaller(connection.Features.Get<ITlsConnectionFeature>(), admission.Standing);
+        connection.Features.Set<ITlsConnectionFeature>(caller);
+        bool endsAtExpiry = port == TlsPort.Client && admission.Caller.IsShortLived;
+        if (!endsAtExpiry && !admission.Standing.FollowsEtcd)
+        {
+            _renewals.Extend(admission.Holder, admission.End);
+        }
+
+        // As in etcd, a connection outlasts the removal of its CA from etcd's CA file.
+        bool endsWithCa = tls.Issued is not null || admission.Standing.IsExternal;
+        return endsAtExpiry || endsWithCa ? ServeWhileValidAsync() : next(connection);
+
+        async Task ServeWhileValidAsync()
+        {
+            RenewalTable.Holder holder = admission.Holder;
+            var certified = new CertifiedConnection(connection, attempt, caller)
+            {
+                IsNeverAborted = port == TlsPort.Peer && admission.Caller.HoldsSecret,
+                RenewedUntil = endsAtExpiry ? () => _renewals.EndOf(holder) : null,
+            };
+            using IDisposable? registration =
+                endsWithCa ? tls.Callers?.Add(admission.Caller, admission.Chain, certified.Distrust, caller) : null;
+            using IDisposable? renewal = endsAtExpiry ? _renewals.Open(holder, admission.End) : null;
+            await certified.ServeAsync(next).ConfigureAwait(false);
+        }
     }
 
     private void LogRejection(TlsHandshakeState attempt)
@@ -296,7 +279,8 @@ internal sealed class TlsAcceptor(TlsFiles tls, string side, bool checksAddress,
         // purpose. Log both cases at debug level only.
         bool isExpected = attempt.WasAbandoned
             || (RefusesHttp2 && OpenSslReason.Of(attempt.Failure) == OpenSslReason.NoApplicationProtocol);
-        bool isQuiet = isExpected || (side == "peer" && _repeated.IsRepeated(attempt));
+        bool isQuiet = isExpected || (port == TlsPort.Peer && _repeated.IsRepeated(attempt));
+        string side = port == TlsPort.Peer ? "peer" : "client";
         log.Write(isQuiet ? LogLevel.Debug : LogLevel.Warn, $"rejected connection on {side} endpoint", fields);
     }
 }

@@ -1,5 +1,7 @@
+using System.Net.Security;
 using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
+using Quorate.Http.Callers;
 using Quorate.Protocol.Transport.Issuing;
 using Quorate.Protocol.Transport.Tls;
 
@@ -10,6 +12,9 @@ namespace Quorate.Http.Tls;
 /// </summary>
 internal sealed class TlsFiles
 {
+    private readonly Lock _lock = new();
+    private CallerAuthorities? _authorities;
+
     public required string CertFile { get; init; }
 
     public required string KeyFile { get; init; }
@@ -52,29 +57,41 @@ internal sealed class TlsFiles
     public bool IsConfigured => CertFile.Length > 0 || KeyFile.Length > 0;
 
     /// <summary>Whether clients must present a certificate.</summary>
-    public bool DemandsCertificate => ClientCertAuth || TrustedCaFile.Length > 0;
+    public bool DemandsCertificate => ClientCertAuth || TrustedCaFile.Length > 0 || ExternalCas is not null;
 
     /// <summary>
     /// The certificate and the CAs that the member derives from a cluster secret; null without one. If it is set, the paths of
     /// this configuration only name the secret.
     /// </summary>
-    internal RenewingCertificate? Issued { get; init; }
+    internal RenewingCertificate? Issued
+    {
+        get;
+        init
+        {
+            field = value;
+            value?.Announce = ReadAnnouncement;
+        }
+    }
+
+    /// <summary>The CAs of --external-ca-file; null without that flag.</summary>
+    internal ReloadingFile<X509Certificate2Collection>? ExternalCas { get; init; }
 
     /// <summary>
-    /// The record of the connected callers and their certificates. It is set exactly if <see cref="Issued"/> is.
+    /// The record of the connected callers and their certificates; null without a cluster secret or external CAs.
     /// </summary>
     internal CallerCertificateRegistry? Callers { get; init; }
 
     /// <summary>Whether the files come from --auto-tls or --peer-auto-tls.</summary>
     internal bool IsGenerated { get; init; }
 
-    internal ICertificateSource Own => field ??= Issued ?? (ICertificateSource)new CertificateKeyFiles(CertFile, KeyFile, Trust);
+    internal ICertificateSource Own =>
+        field ??= Issued ?? (ICertificateSource)new CertificateKeyFiles(CertFile, KeyFile, ReadAnnouncement);
 
     internal ICertificateSource OwnAsClient =>
         field ??= ClientCertFile.Length > 0 || ClientKeyFile.Length > 0
             ? new CertificateKeyFiles(ClientCertFile, ClientKeyFile) : Own;
 
-    /// <summary>The trusted authorities, for both directions. The external CAs of a cluster secret are not among them.</summary>
+    /// <summary>The trusted authorities, for both directions. External CAs are not among them.</summary>
     internal CertificateTrust Trust => field ??= Issued?.Trust ?? CertificateTrust.FromFile(TrustedCaFile);
 
     /// <summary>
@@ -118,18 +135,52 @@ internal sealed class TlsFiles
             Check = GetNameValidationError,
             Checked = @checked,
             Refused = refused,
-            Register = Callers is null ? null : Callers.AddDialed,
+            Register = Issued is null || Callers is null ? null : Callers.AddDialed,
         };
+
+    /// <summary>
+    /// Returns the CAs that verify callers now. It is null if the operator has named none, so that those of the system count.
+    /// </summary>
+    internal CallerAuthorities? ReadAuthorities()
+    {
+        lock (_lock)
+        {
+            CertificateAuthority? issuer = Issued?.Issuer;
+            TrustAnchors? trusted = issuer?.Anchors ?? Trust.ReadConfigured();
+            X509Certificate2Collection? ofFile = ExternalCas?.Read();
+            if (trusted is null && ofFile is null)
+            {
+                return null;
+            }
+
+            if (_authorities?.IsMadeOf(trusted, issuer?.External, ofFile) != true)
+            {
+                _authorities = new CallerAuthorities(trusted, issuer?.External, ofFile);
+            }
+
+            return _authorities;
+        }
+    }
 
     /// <summary>
     /// Returns the reason why a client certificate is refused, in the wording of Go's libraries; null if it is accepted.
     /// </summary>
     /// <inheritdoc cref="CertificateTrust.GetClientError" path="/param"/>
-    internal string? GetClientValidationError(IReadOnlyList<X509Certificate2> sent, X509Chain? chain, out bool isExternal)
+    internal string? GetClientValidationError(IReadOnlyList<X509Certificate2> sent, X509Chain? chain,
+        out CallerStanding? standing)
     {
-        isExternal = false;
-        string? error = Issued is null ? Trust.GetClientError(sent, chain)
-            : CertificateTrust.Describe(Issued.Issuer.GetCallerError(sent, DateTime.UtcNow, out isExternal));
+        string? error;
+        if (ReadAuthorities() is { } authorities)
+        {
+            standing = authorities.Verify(sent, DateTime.UtcNow, out string? reason);
+            error = CertificateTrust.Describe(reason);
+        }
+        else
+        {
+            error = Trust.GetClientError(sent, chain);
+            standing = error is null ? CallerAuthorities.StandingOfTrusted(sent[0]) : null;
+        }
+
         return error ?? GetNameValidationError(sent[0])
             ?? (CrlFile.Length > 0 ? CertificateRevocationFile.GetValidationError(CrlFile, sent) : null);
     }
@@ -141,6 +192,8 @@ internal sealed class TlsFiles
     /// </summary>
     internal bool ChecksAddressOf(CallerCertificate certificate) =>
         !SkipsAddressCheck && (Issued is null || !certificate.Names.Contains(Identity.AnyMember));
+
+    private SslCertificateTrust? ReadAnnouncement() => ReadAuthorities()?.Announcement;
 
     /// <summary>
     /// Returns an error unless the certificate has one of the allowed common names or host names; null if it has, or none are

@@ -51,17 +51,8 @@ internal sealed class TlsHandshakeState
     /// <summary>Whether the handshake got as far as the check of the client's certificate.</summary>
     public bool IsChecked { get; set; }
 
-    /// <summary>The encoded certificate that has been verified and accepted; null if there is none.</summary>
-    public byte[]? Accepted { get; set; }
-
-    /// <summary>
-    /// What the port's <c>CallerCertificateRegistry</c> needs in order to close this connection when its CA is retired: the
-    /// caller and its encoded certificates. Null if the port keeps no such record, or no certificate was accepted.
-    /// </summary>
-    public (CallerCertificateRegistry.Caller Caller, byte[][] Chain)? Registration { get; set; }
-
-    /// <summary>When the connection must end because its short-lived certificate expires, in UTC; null for never.</summary>
-    public DateTime? End { get; set; }
+    /// <summary>The certificate that has been verified and accepted; null if there is none.</summary>
+    public AdmittedCertificate? Admission { get; set; }
 
     /// <summary>Whether the connection has carried a request in HTTP/1.</summary>
     public bool IsHttp1 { get; set; }

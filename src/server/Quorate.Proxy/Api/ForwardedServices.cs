@@ -1,4 +1,6 @@
 using Grpc.Core;
+using Quorate.Http.Callers;
+using Quorate.Http.Rpc;
 using Quorate.Protocol;
 using Quorate.Protocol.Elections;
 using Lock = Quorate.Protocol.Locks.Lock;
@@ -33,6 +35,15 @@ internal sealed class ForwardedServices(Upstream upstream, ServiceBinderBase bin
 
     public override void AddMethod<TRequest, TResponse>(Method<TRequest, TResponse> method,
         ServerStreamingServerMethod<TRequest, TResponse>? handler) =>
-        binder.AddMethod(method, (request, responses, call) => upstream.StreamAsync(call, responses,
-            (calls, options) => calls.AsyncServerStreamingCall(method, null, options, request)));
+        binder.AddMethod(method, (request, responses, call) =>
+        {
+            Task relaying = upstream.StreamAsync(call, responses,
+                (calls, options) => calls.AsyncServerStreamingCall(method, null, options, request));
+            if (request is SnapshotRequest && call is GrpcCall { Stream.Tls: VerifiedCaller caller })
+            {
+                caller.LetFinish(call, relaying);
+            }
+
+            return relaying;
+        });
 }

@@ -98,7 +98,7 @@ internal sealed class ProxyServer : IAsyncDisposable
             listeners.Join(server._heap);
             listeners.RegisterMetrics(server._metrics.Registry);
             FairScheduler.Shared.Prepare();
-            var gate = new TlsAcceptor(clients.Tls, "client", checksAddress: false, log);
+            var gate = new TlsAcceptor(clients.Tls, TlsPort.Client, checksAddress: false, log);
             server._applications.Add(await listeners.StartAsync(clients.Urls, ListenerKind.Client, gate,
                 application => application.Run(server._http.HandleAsync),
                 takeHttp2: endpoint => KestrelHttp2HandOver.Attach(endpoint, () => server._http2)).ConfigureAwait(false));

@@ -57,7 +57,11 @@ internal sealed class SharedWatch
     {
         (_metrics, _time, _ended, _delivered) = (metrics, time, ended, request.StartRevision - 1);
         _memory = new ResponseMemory(first.Account, _ending.Token);
-        _reader = new WatchReader(first.Client, request, _memory.Token, first.Headers) { RunsWithoutLeader = true };
+        _reader = new WatchReader(first.Client, request, _memory.Token, first.Headers)
+        {
+            RunsWithoutLeader = true,
+            ProgressInterval = TimeSpan.FromSeconds(4),
+        };
     }
 
     /// <summary>

@@ -37,7 +37,7 @@ internal sealed class ClientListeners(Member member, EtcdApi api, ServiceContext
     public void Build()
     {
         IReadOnlyList<EtcdUrl> http = options.Member.ListenClientHttpUrls.Value;
-        var gate = new TlsAcceptor(tls.Clients, "client", checksAddress: false, log)
+        var gate = new TlsAcceptor(tls.Clients, TlsPort.Client, checksAddress: false, log)
         {
             SharesContext = ProcessWatchdog.OwnsProcess && tls.Peers is { DemandsCertificate: true } or { IsConfigured: false },
         };

@@ -91,7 +91,7 @@ public sealed partial class EtcdServer
     {
         if (_options.Monitoring.ListenMetricsUrls.Value is { Count: > 0 } urls)
         {
-            var gate = new TlsAcceptor(tls, "client", checksAddress: true, _log);
+            var gate = new TlsAcceptor(tls, TlsPort.Client, checksAddress: true, _log);
             _peerSide.Add(await listeners
                 .StartAsync(urls, ListenerKind.Metrics, gate, application => application.Run(_api.HandleMetricsPortAsync))
                 .ConfigureAwait(false));

@@ -153,6 +153,11 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         }
 
         bool isInitialized = _empty is null && WriteAheadLog.Exists(LocalFileSystem.Instance, bound.WalDirectory);
+        if (!isInitialized)
+        {
+            MissingCaCheck.CheckNewMember(bound);
+        }
+
         StartupLogLine.Write(bound, isInitialized, log);
         OperationsOptions operations = ComponentOptionsFactory.ForBackgroundTasks(bound);
         DataDirectorySetup.Prepare(bound.DataDirectory, log);
@@ -178,7 +183,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         OwnIdsExpectedByPeers? calls = options.Join.IsUsed ? new OwnIdsExpectedByPeers(TimeProvider.System) : null;
         await using var peers = new PeerListener(transport,
             isNewCluster: !isInitialized && !options.Clustering.JoinsExisting, isInitialized ? null : calls);
-        peers.Begin(listeners, options.PeerListenUrls, new TlsAcceptor(tls.Peers, "peer", checksAddress: true, log));
+        peers.Begin(listeners, options.PeerListenUrls, new TlsAcceptor(tls.Peers, TlsPort.Peer, checksAddress: true, log));
 
         var ports = new ClientPorts(new InterimListeners(options, listeners, sockets, tls.Clients, log), log, Waiting);
         MemberOptions settings = ComponentOptionsFactory.ForMember(options, isInitialized, log) with

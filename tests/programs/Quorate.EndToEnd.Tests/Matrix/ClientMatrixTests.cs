@@ -19,8 +19,22 @@ public sealed class ClientMatrixTests
     [Fact]
     public async Task Clients_do_not_notice_maintenance()
     {
-        string[] events = Select("QUORATE_EVENTS", [.. ClusterEvent.All.Select(each => each.Name)],
+        string[] events = Select("QUORATE_EVENTS", [.. ClusterEvent.All.Select(each => each.Name), RenewalEvent.Name],
             slice: "auth-enable,restart,removal,join,drain");
+        if (events is not [RenewalEvent.Name])
+        {
+            await RunOnBedsAsync([.. events.Except([RenewalEvent.Name])]);
+        }
+
+        if (events.Contains(RenewalEvent.Name))
+        {
+            await using var renewal = new RenewalEvent();
+            await renewal.RunAsync();
+        }
+    }
+
+    private static async Task RunOnBedsAsync(string[] events)
+    {
         string[] clients = Select("QUORATE_CLIENTS", [.. Application.Clients, .. RealProgram.Names],
             slice: "go,quorate,java,python");
         string[] routes = Select("QUORATE_ROUTES", Application.Routes, slice: "direct");

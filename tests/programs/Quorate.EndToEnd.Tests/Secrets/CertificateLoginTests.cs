@@ -10,35 +10,38 @@ namespace Quorate.EndToEnd.Tests.Secrets;
 
 /// <summary>
 /// Who is admitted as whom. The users ann, pod and bob may each read only the key of that name, so the keys that a caller can
-/// read show its user. The third member has etcd's TLS flags instead of the secret.
+/// read show its user. The first member has the secret, the second --external-ca-file, and the third etcd's TLS flags alone.
 /// </summary>
 public sealed class CertificateLoginTests : IAsyncDisposable
 {
     private const string Pod = "spiffe://corp/ns/pay/sa/api";
     private const string All = "ann pod bob";
+    private const string Refusals = "denied|is empty|auth token|bad cert|CommonName";
 
     private static readonly string[] s_relayHeaders =
         ["Sec-Fetch-Site: same-origin", "Forwarded: for=a", "Via: 1.1 a", "X-Forwarded-For: a", "x-forwarded-proto: https"];
 
     /// <summary>
-    /// The users over gRPC and over JSON, at a member with the secret, and then at one with etcd's flags. There, like in etcd,
-    /// gRPC denies a nameless certificate instead of asking for a name.
+    /// The users over gRPC and over JSON: if the CA is external, if it is only in etcd's CA file, and if it is in both. With
+    /// etcd's file, gRPC denies a nameless certificate instead of asking for a name.
     /// </summary>
-    private static readonly (string Names, string Grpc, string Json, string GrpcWithFlags, string JsonWithFlags)[] s_table =
+    private static readonly (string Names, string External, string EtcdFlags, string Both)[] s_table =
     [
-        ("CN=ann", "ann", "ann", "ann", "ann"),
-        (Pod, "pod", "pod", "pod", "pod"),
-        ($"CN=ann|{Pod}", "ann", "ann", "ann", "ann"),
-        ($"CN=unknown|{Pod}", "denied", "denied", "denied", "denied"),
-        ("spiffe://corp/unknown", "nameless", "nameless", "denied", "nameless"),
-        ($"{Pod}|spiffe://corp/second", "nameless", "nameless", "denied", "nameless"),
-        ("ann", "nameless", "nameless", "denied", "nameless"),
-        ("OU=ann", "nameless", "nameless", "denied", "nameless"),
-        ("CN=admin", All, "nameless", All, "nameless"),
-        ("CN=root", "refused", "refused", All, "nameless"),
+        ("CN=ann", "ann/ann", "ann/nameless", "ann/ann"),
+        (Pod, "pod/pod", "denied/nameless", "pod/pod"),
+        ($"CN=ann|{Pod}", "pod/pod", "ann/nameless", "pod/pod"),
+        ("CN=ann|spiffe://corp/unknown", "nameless/nameless", "ann/nameless", "denied/nameless"),
+        ("CN=ann|urn:a", "ann/ann", "ann/nameless", "ann/ann"),
+        ("CN=unknown", "denied/denied", "denied/nameless", "denied/denied"),
+        ($"{Pod}|spiffe://corp/second", "nameless/nameless", "denied/nameless", "denied/nameless"),
+        ("ann", "nameless/nameless", "denied/nameless", "denied/nameless"),
+        ("OU=ann", "nameless/nameless", "denied/nameless", "denied/nameless"),
+        ("CN=admin", $"{All}/nameless", $"{All}/nameless", $"{All}/nameless"),
+        ("CN=root", "refused/refused", $"{All}/nameless", $"{All}/nameless"),
     ];
 
-    private readonly ExternalCaCluster _cluster = new();
+    private readonly ExternalCaCluster _cluster = new() { SecondHasFlags = true };
+    private readonly List<string> _wrong = [];
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
@@ -46,45 +49,47 @@ public sealed class CertificateLoginTests : IAsyncDisposable
     public async Task Each_certificate_logs_in_as_its_user_over_gRPC_JSON_and_WebSocket_unless_a_token_or_a_relay_is_involved()
     {
         await StartAsync();
-        List<string> wrong = [];
-        foreach ((string names, string grpc, string json, string grpcWithFlags, string jsonWithFlags) in s_table)
+        foreach ((string names, string external, string etcdFlags, _) in s_table)
         {
-            await CheckAsync(names, _cluster.Members[0].Host.ClientUrl, grpc, json);
-            await CheckAsync(names, _cluster.Members[2].Host.ClientUrl, grpcWithFlags, jsonWithFlags);
+            await CheckAsync(names, _cluster.Members[0], external);
+            await CheckAsync(names, _cluster.Members[1], external);
+            await CheckAsync(names, _cluster.Members[2], etcdFlags);
         }
 
-        Assert.True(wrong.Count == 0, string.Join('\n', wrong));
+        await _cluster.Members[2].KillAsync();
+        _cluster.Members[2].ExtraArguments.Add($"--external-ca-file={_cluster.Issuer.CaFile}");
+        _cluster.Members[2].Start(_cluster.InitialCluster);
+        await CatchUpAsync();
+        foreach ((string names, _, _, string both) in s_table)
+        {
+            await CheckAsync(names, _cluster.Members[2], both);
+        }
 
-        async Task CheckAsync(string names, string url, string overGrpc, string overJson)
+        Assert.True(_wrong.Count == 0, string.Join('\n', _wrong));
+    }
+
+    /// <summary>The one difference is that Go etcd refuses any JSON request with a common name, even one with a token.</summary>
+    [Fact]
+    [Interop]
+    public async Task The_column_for_the_flags_of_etcd_is_what_Go_etcd_does()
+    {
+        await StartAsync(GoEtcd.Newest);
+        string url = _cluster.Members[2].Host.ClientUrl;
+        foreach ((string names, _, string etcdFlags, _) in s_table)
         {
             ExternalIssuer.Files files = _cluster.Issuer.Issue("caller", names);
-            void Expect(string how, string expected, string actual) =>
-                wrong.AddRange(expected == actual ? [] : [$"{names} at {url} {how}: {actual} instead of {expected}"]);
-
             EtcdClientOptions options = _cluster.OptionsOf(files, url);
             using var http = new HttpClient(_cluster.HandlerOf(files));
-            Expect("over gRPC", overGrpc, await OverGrpcAsync(options));
-            Expect("over JSON", overJson, await OverJsonAsync(http, url));
-            Expect("over WebSocket", overJson, await OverWebSocketAsync(http, url));
-            if (overGrpc == "refused")
-            {
-                return;
-            }
 
-            foreach (string header in s_relayHeaders.Append($"Origin: {url}"))
-            {
-                Expect($"with {header}", "nameless", await OverJsonAsync(http, url, header));
-            }
+            // Without this header, Go's gateway is judged by its own certificate (spec 03 §6.6).
+            http.DefaultRequestHeaders.Add("Accept", "*/*");
+            bool hasCommonName = names.StartsWith("CN=", StringComparison.Ordinal);
 
-            string token = Regex.Match(await PostAsync(http, $"{url}/v3/auth/authenticate",
-                """{"name":"bob","password":"secret"}"""), "\"token\":\"(.*?)\"").Groups[1].Value;
-            Expect("from a page's WebSocket", "nameless", await OverWebSocketAsync(http, url, origin: url));
-            Expect("with a password", "bob", await OverGrpcAsync(options with { User = "bob", Password = "secret" }));
-            Expect("with a token", "bob", await OverJsonAsync(http, url, $"Authorization: {token}"));
-            Expect("with a WebSocket's token", "bob", await OverWebSocketAsync(http, url, token));
-            Expect("with a bad token over gRPC", "bad token", await OverGrpcAsync(options with { Token = "bad.1" }));
-            Expect("with a bad token", "bad token", await OverJsonAsync(http, url, "Authorization: bad.1"));
-            Expect("with a WebSocket's bad token", "bad token", await OverWebSocketAsync(http, url, "bad.1"));
+            Assert.Equal((names, hasCommonName ? etcdFlags.Replace("/nameless", "/common name") : etcdFlags),
+                (names, $"{await OverGrpcAsync(options)}/{await OverJsonAsync(http, url)}"));
+            Assert.Equal("bob", await OverGrpcAsync(options with { User = "bob", Password = "secret" }));
+            Assert.Equal(hasCommonName ? "common name" : "bob",
+                await OverJsonAsync(http, url, $"Authorization: {await LogInAsync(http, url)}"));
         }
     }
 
@@ -165,13 +170,13 @@ public sealed class CertificateLoginTests : IAsyncDisposable
             readable.AddRange(Regex.IsMatch(answer, "^({\")?header") ? [key] : []);
         }
 
-        return readable.Count > 0 ? string.Join(' ', readable) : Regex.Match(answer, "denied|is empty|auth token|bad cert").Value
-            switch
+        return readable.Count > 0 ? string.Join(' ', readable) : Regex.Match(answer, Refusals).Value switch
         {
             "denied" => "denied",
             "is empty" => "nameless",
             "auth token" => "bad token",
             "bad cert" => "refused",
+            "CommonName" => "common name",
             _ => answer,
         };
     }
@@ -190,16 +195,56 @@ public sealed class CertificateLoginTests : IAsyncDisposable
         return await response.Content.ReadAsStringAsync();
     }
 
-    private async Task StartAsync()
+    private static async Task<string> LogInAsync(HttpClient http, string url) => Regex.Match(
+        await PostAsync(http, $"{url}/v3/auth/authenticate", """{"name":"bob","password":"secret"}"""),
+        "\"token\":\"(.*?)\"").Groups[1].Value;
+
+    private async Task CheckAsync(string names, ClusterMember member, string cell)
     {
-        await _cluster.StartAsync(third: Programs.Etcd, "--bcrypt-cost=4", "--election-timeout=5000");
+        (string url, string overGrpc, string overJson) = (member.Host.ClientUrl, cell.Split('/')[0], cell.Split('/')[1]);
+        ExternalIssuer.Files files = _cluster.Issuer.Issue("caller", names);
+        void Expect(string how, string expected, string actual) =>
+            _wrong.AddRange(expected == actual ? [] : [$"{names} at {member.Name} {how}: {actual} instead of {expected}"]);
+
+        EtcdClientOptions options = _cluster.OptionsOf(files, url);
+        using var http = new HttpClient(_cluster.HandlerOf(files));
+        Expect("over gRPC", overGrpc, await OverGrpcAsync(options));
+        Expect("over JSON", overJson, await OverJsonAsync(http, url));
+        Expect("over WebSocket", overJson, await OverWebSocketAsync(http, url));
+        if (overGrpc == "refused")
+        {
+            return;
+        }
+
+        foreach (string header in s_relayHeaders.Append($"Origin: {url}"))
+        {
+            Expect($"with {header}", "nameless", await OverJsonAsync(http, url, header));
+        }
+
+        string token = await LogInAsync(http, url);
+        Expect("from a page's WebSocket", "nameless", await OverWebSocketAsync(http, url, origin: url));
+        Expect("with a password", "bob", await OverGrpcAsync(options with { User = "bob", Password = "secret" }));
+        Expect("with a token", "bob", await OverJsonAsync(http, url, $"Authorization: {token}"));
+        Expect("with a WebSocket's token", "bob", await OverWebSocketAsync(http, url, token));
+        Expect("with a bad token over gRPC", "bad token", await OverGrpcAsync(options with { Token = "bad.1" }));
+        Expect("with a bad token", "bad token", await OverJsonAsync(http, url, "Authorization: bad.1"));
+        Expect("with a WebSocket's bad token", "bad token", await OverWebSocketAsync(http, url, "bad.1"));
+    }
+
+    /// <param name="go">The program of the third member; null for Quorate.</param>
+    private async Task StartAsync(GoEtcd? go = null)
+    {
+        string[] version = go is null ? [] : [go.CompatFlag];
+        await _cluster.StartAsync(go?.Etcd ?? Programs.Etcd, ["--bcrypt-cost=4", "--election-timeout=5000", .. version]);
         await _cluster.AddUserAsync("ann", "ann");
         await _cluster.AddUserAsync(Pod, "pod");
         await _cluster.AddUserAsync("bob", "bob", "--new-user-password=secret");
         await _cluster.AddUserAsync("admin", "admin");
         await _cluster.Admin.RunAsync("user", "grant-role", "admin", "root");
-
-        // The member with etcd's flags does not catch up for a user that it does not know yet.
-        await (_cluster.Admin with { Endpoints = _cluster.Members[2].Host.ClientUrl }).UntilAsync(_ => true, "get", "ann");
+        await CatchUpAsync();
     }
+
+    /// <summary>The member with etcd's flags does not catch up for a user that it does not know yet.</summary>
+    private Task CatchUpAsync() =>
+        (_cluster.Admin with { Endpoints = _cluster.Members[2].Host.ClientUrl }).UntilAsync(_ => true, "get", "ann");
 }

@@ -14,10 +14,15 @@ internal sealed class ExternalCaCluster : IAsyncDisposable
 
     public List<ClusterMember> Members => _cluster.Members;
 
+    public string InitialCluster => _cluster.InitialCluster;
+
     public string Folder => _cluster.Folder;
 
     /// <summary>The CA with which clients verify the members.</summary>
     public string CaFile => $"{Folder}/ca.pem";
+
+    /// <summary>Whether the second member has etcd's TLS flags and --external-ca-file instead of the secret.</summary>
+    public bool SecondHasFlags { get; init; }
 
     public Ctl Admin => _cluster.Admin;
 
@@ -31,8 +36,11 @@ internal sealed class ExternalCaCluster : IAsyncDisposable
     public SocketsHttpHandler HandlerOf(ExternalIssuer.Files files) =>
         new() { SslOptions = EtcdTls.FromFiles(CaFile, files.Cert, files.Key) };
 
-    /// <summary>Starts three members. The first two have the secret.</summary>
-    /// <param name="third">The program of a third member with etcd's TLS flags; null if that one has the secret too.</param>
+    /// <summary>Starts three members.</summary>
+    /// <param name="third">
+    /// The program of a third member that has etcd's TLS flags, and the company's CA among its trusted ones; null if that member
+    /// has the secret.
+    /// </param>
     public async Task StartAsync(string? third, params string[] ourFlags)
     {
         Ctl offline = _cluster.With($"--cluster-secret={_cluster.Secret}");
@@ -45,8 +53,8 @@ internal sealed class ExternalCaCluster : IAsyncDisposable
             _cluster.CopySecretTo(member);
             member.Executable = (member == Members[2] ? third : null) ?? Programs.Etcd;
             member.ExtraArguments.AddRange(member.Executable == Programs.Etcd ? ourFlags : []);
-            member.ExtraArguments.AddRange(
-                member == Members[2] && third is not null ? await IssueFilesAsync(offline) : [_cluster.SecretFlag(member)]);
+            bool hasFlags = (member == Members[1] && SecondHasFlags) || (member == Members[2] && third is not null);
+            member.ExtraArguments.AddRange(hasFlags ? await IssueFilesAsync(offline, member) : [_cluster.SecretFlag(member)]);
         }
 
         Members.ForEach(member => member.Start(_cluster.InitialCluster));
@@ -62,11 +70,19 @@ internal sealed class ExternalCaCluster : IAsyncDisposable
         await _cluster.ChangeAsync($"user grant-role {name} {name}");
     }
 
-    private async Task<string[]> IssueFilesAsync(Ctl offline)
+    private async Task<string[]> IssueFilesAsync(Ctl offline, ClusterMember member)
     {
-        string own = $"{Folder}/third";
-        await offline.RunAsync("cluster", "issue", "third", "--for=member", $"--hosts={Members[2].Host.Address}", $"--out={own}");
-        await File.AppendAllTextAsync($"{own}/ca.crt", await File.ReadAllTextAsync(Issuer.CaFile));
+        string own = $"{Folder}/{member.Name}";
+        await offline.RunAsync("cluster", "issue", member.Name, "--for=member", $"--hosts={member.Host.Address}", $"--out={own}");
+        if (member == Members[2])
+        {
+            await File.AppendAllTextAsync($"{own}/ca.crt", await File.ReadAllTextAsync(Issuer.CaFile));
+        }
+        else
+        {
+            member.ExtraArguments.Add($"--external-ca-file={Issuer.CaFile}");
+        }
+
         return
         [
             $"--cert-file={own}/server.crt", $"--key-file={own}/server.key", $"--trusted-ca-file={own}/ca.crt",

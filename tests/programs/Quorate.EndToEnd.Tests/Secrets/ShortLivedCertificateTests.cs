@@ -74,7 +74,6 @@ public sealed class ShortLivedCertificateTests : IAsyncDisposable
         await Eventually.HoldsAsync(async () => await admin.CountAsync(KeyRange.Prefix("/locks/ours")) == 0);
         Assert.Equal(written, (await admin.GetAsync("/keys/go"))!.Version);
         Assert.Equal((last, last), (seen.Last(), GoEvents()[^1]));
-        Assert.DoesNotContain("certificate", (await _cluster.Admin.TryAsync("member", "status")).Output);
         await ours.DisposeAsync();
         await watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
 

@@ -108,7 +108,7 @@ internal sealed class TestServer : IAsyncDisposable
         string url = LocalSocket.Format(LocalSocket.In(directory));
         sockets.Bind([EtcdUrl.Parse(url)]);
         url = sockets.DequeueChosenPorts() is [var chosen] ? chosen.Bound : url;
-        var noTls = new TlsAcceptor(new() { CertFile = "", KeyFile = "" }, "client", checksAddress: false, EtcdLog.Default);
+        var noTls = new TlsAcceptor(new() { CertFile = "", KeyFile = "" }, TlsPort.Client, checksAddress: false, EtcdLog.Default);
         WebApplication application = await new HttpListeners(sockets, Supervisor.Default, EtcdLog.Default).StartAsync(
             [EtcdUrl.Parse(url)], ListenerKind.Client, noTls, built => services.Map(built), services.AddTo, services.TakeHttp2);
         var server = new TestServer(directory, application, member, LocalSocket.Parse(url));

@@ -54,6 +54,7 @@ public sealed class AccessRestrictionTests : IDisposable
     [InlineData($"{Peers}:\n  trusted-ca: ca", 2, $"{Peers}: trusted-ca-file")]
     [InlineData($"{Clients}:\n  trusted-ca-file: ca\n  crl: a", 3, $"{Clients}: crl-file")]
     [InlineData($"{Clients}:\n  trused-ca-file: ca", 2, $"{Clients}: trusted-ca-file")]
+    [InlineData("external-ca-file: ca", 1, $"{Clients}: external-ca-file")]
     [InlineData("ca-file: ca", 1, $"{Clients}: trusted-ca-file")]
     [InlineData("host_whitelist: a", 1, "host-whitelist")]
     [InlineData("join: a\ncert-file: a.crt", 2, $"{Clients}: cert-file")]
@@ -134,6 +135,61 @@ public sealed class AccessRestrictionTests : IDisposable
     public void A_list_for_the_HTTP_port_alone_and_the_flags_of_a_move_to_TLS_are_accepted(params string[] flags) =>
         EtcdOptions.FromCommandLine(["--listen-client-urls=http://127.0.0.1:1", "--advertise-client-urls=http://a:1", .. flags],
             new Dictionary<string, string>()).Validate();
+
+    [Theory]
+    [InlineData("--client-cert-auth", true, true)]
+    [InlineData("--peer-client-cert-auth", true, true)]
+    [InlineData("--client-cert-auth --auto-tls --cert-file=a", true, true)]
+    [InlineData("--client-cert-auth --client-cert-allowed-hostname=a", false, true)]
+    [InlineData("--peer-client-cert-auth --peer-cert-allowed-cn=a", false, true)]
+    [InlineData("--client-cert-auth --auto-tls", false, true)]
+    [InlineData("--peer-client-cert-auth --peer-auto-tls", false, true)]
+    [InlineData("--client-cert-auth --listen-client-urls=http://127.0.0.1:1", false, false)]
+    [InlineData("--client-cert-auth --trusted-ca-file=a", false, false)]
+    [InlineData("--client-cert-auth --external-ca-file=a", false, false)]
+    [InlineData("--client-cert-auth --peer-client-cert-auth --cluster-secret=s", false, false)]
+    public void A_demand_for_certificates_without_a_CA_stops_a_new_member_or_is_a_concern(string flags, bool stops,
+        bool isConcern)
+    {
+        EtcdOptions options = EtcdOptions.FromCommandLine(
+            ["--listen-client-urls=https://0.0.0.0:1", "--listen-peer-urls=https://0.0.0.0:2", .. flags.Split(' ')],
+            new Dictionary<string, string>());
+
+        Assert.Equal(stops, Record.Exception(() => MissingCaCheck.CheckNewMember(options)) is OptionsException);
+        Assert.Equal(isConcern, MissingCaCheck.FindConcerns(options, 1).Any(each => each.Text.Contains("system's store")));
+    }
+
+    [Theory]
+    [InlineData("ETCD_CLUSTER_SECRET_FILE", true)]
+    [InlineData("ETCD_CLUSTER_SECRET_PATH", true)]
+    [InlineData("ETCD_CLUSTERSECRET", true)]
+    [InlineData("ETCD_CLUSTER_SECERT", true)]
+    [InlineData("etcd_cluster_secret", true)]
+    [InlineData("ETCD_CLUSTER_SERVICE_HOST", false)]
+    [InlineData("ETCD_CLUSTER_STATE", false)]
+    [InlineData("ETCDCTL_CLUSTER_SECRET", false)]
+    public void A_variable_that_resembles_that_of_the_secret_stops_a_start_without_one(string name, bool stops)
+    {
+        Dictionary<string, string> environment = new() { [name] = "s" };
+        bool Stops(Action start) => Record.Exception(start)?.Message.StartsWith($"{name} would be ignored") == true;
+
+        Assert.Equal(stops, Stops(() => EtcdOptions.FromCommandLine([], environment)));
+        Assert.Equal(stops, Stops(() => Start("name: a", $"{name}=s")));
+        EtcdOptions.FromCommandLine(["--cluster-secret=s"], environment);
+    }
+
+    [Theory]
+    [InlineData("ETCD_CA_FILE", "--trusted-ca-file=a", "--peer-trusted-ca-file=a")]
+    [InlineData("ETCD_PEER_CA_FILE", "--peer-trusted-ca-file=a", "--trusted-ca-file=a")]
+    public void An_old_variable_for_a_CA_is_a_concern_if_its_port_demands_no_certificates(string name, string own, string other)
+    {
+        IEnumerable<Concern> Find(string flag, string value) => MissingCaCheck.FindConcerns(
+            EtcdOptions.FromCommandLine([flag], new Dictionary<string, string> { [name] = value }).With(), 1);
+
+        Assert.Contains($"ignores {name}", Assert.Single(Find(other, "ca")).Text);
+        Assert.Empty(Find(own, "ca"));
+        Assert.Empty(Find(other, ""));
+    }
 
     private static string Advice(string key) =>
         key.Split(": ") is [var section, var name] ? $"set {name} in the section {section} " : $"set {key} at the top level ";

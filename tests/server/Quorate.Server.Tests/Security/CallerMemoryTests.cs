@@ -49,9 +49,53 @@ public sealed class CallerMemoryTests
     [InlineData(false, 0)]
     public void An_expired_certificate_is_remembered_only_if_the_own_CA_has_signed_it(bool isOwn, int expected)
     {
-        _callers.AddRefused([Issue(isOwn ? _issuer : CreateIssuer(), daysLeft: -1).Certificate], s_source, _issuer.Anchors);
+        _callers.AddRefused([Issue(isOwn ? _issuer : CreateIssuer(), daysLeft: -1).Certificate], s_source, new(_issuer.Anchors));
 
         Assert.Equal(expected, _callers.ListExpiring().Count);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Only_a_genuine_short_lived_certificate_that_is_presented_again_and_again_is_reported(bool isGenuine)
+    {
+        CertificateWithKey expired =
+            (isGenuine ? _issuer : CreateIssuer()).Issue(new Identity("job", "job"), s_now.AddHours(-2), TimeSpan.FromHours(1));
+        int PresentAfter(int seconds)
+        {
+            _time.Advance(TimeSpan.FromSeconds(seconds));
+            _callers.AddRefused([expired.Certificate], s_source, new(_issuer.Anchors));
+            return _callers.Lapsed.List().Count;
+        }
+
+        Assert.Equal([0, 0, isGenuine ? 1 : 0], [PresentAfter(0), PresentAfter(5), PresentAfter(120)]);
+        Connect(daysLeft: 365).Dispose();
+        Assert.Empty(_callers.Lapsed.List());
+
+        Assert.Equal([0, isGenuine ? 1 : 0], [PresentAfter(0), PresentAfter(30)]);
+        _time.Advance(TimeSpan.FromMinutes(4));
+        Assert.Empty(_callers.Lapsed.List());
+    }
+
+    [Fact]
+    public void A_renewal_counts_for_the_same_holder_and_is_kept_only_while_that_has_a_connection()
+    {
+        var renewals = new RenewalTable();
+        var holder = new RenewalTable.Holder("job", "CN=ca", new(new("job", IsUri: false)), IPAddress.Loopback);
+        DateTime first = s_now.UtcDateTime, later = first.AddHours(1);
+        IDisposable connection = renewals.Open(holder, first);
+
+        renewals.Extend(holder with { Address = IPAddress.IPv6Loopback }, later);
+        renewals.Extend(holder with { Issuer = "CN=other" }, later);
+        renewals.Extend(holder with { Standing = holder.Standing with { IsOnlyExternal = true } }, later);
+        Assert.Equal(first, renewals.EndOf(holder));
+        Assert.Equal(default, renewals.EndOf(holder with { Issuer = "CN=other" }));
+
+        renewals.Open(holder, later).Dispose();
+        renewals.Open(holder, first).Dispose();
+        Assert.Equal(later, renewals.EndOf(holder));
+        connection.Dispose();
+        Assert.Equal(default, renewals.EndOf(holder));
     }
 
     [Fact]
@@ -67,7 +111,7 @@ public sealed class CallerMemoryTests
     }
 
     private static CertificateAuthority CreateIssuer() =>
-        CertificateAuthority.Create("ca", s_now.AddYears(-2), TimeSpan.FromDays(3650), []);
+        CertificateAuthority.Create("Quorate client CA 1", s_now.AddYears(-2), TimeSpan.FromDays(3650), []);
 
     private static CertificateWithKey Issue(CertificateAuthority issuer, int daysLeft) =>
         issuer.Issue(new Identity("job", "job"), s_now.AddDays(daysLeft - 365), TimeSpan.FromDays(365));

@@ -104,8 +104,8 @@ public sealed class ClusterSecretTests : IDisposable
         await using Stream dialed = await tls.CreateClient().ConnectAsync(socket.GetStream(), "go", Token);
         ClusterSecret next = _secret.Rotate(DateTimeOffset.UtcNow, s_year);
 
-        Assert.Empty(tls.Callers!.CloseUntrusted(next.Peers));
-        Assert.Equal("go", Assert.Single(tls.Callers.CloseUntrusted(next.Retire().Peers)).Owner);
+        Assert.Empty(tls.Callers!.CloseUntrusted(new(next.Peers.Anchors)));
+        Assert.Equal("go", Assert.Single(tls.Callers.CloseUntrusted(new(next.Retire().Peers.Anchors))).Owner);
         Assert.False(socket.Connected);
     }
 

@@ -1,9 +1,12 @@
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text.RegularExpressions;
 using Quorate.Client;
+using Quorate.Http.Tls;
 using Quorate.Protocol;
 using Quorate.Protocol.Transport.Issuing;
 using Quorate.Protocol.Transport.Tls;
+using Quorate.Server.Hosting.Certificates;
 
 namespace Quorate.Server.Tests.Security;
 
@@ -84,7 +87,8 @@ public sealed class ExternalCaTests : IDisposable
         ClusterSecret migrating = ClusterSecret.Create(Now, s_year, [], [_company.Certificate]);
         X509Certificate2[] ann = [_company.Issue("ann", "CN=ann").Load()], root = [_company.Issue("root", "CN=root").Load()];
         static string Judge(ClusterSecret secret, X509Certificate2[] sent) =>
-            secret.Clients.GetCallerError(sent, DateTime.UtcNow, out bool isExternal) ?? (isExternal ? "external" : "previous");
+            new CallerAuthorities(secret.Clients.Anchors, secret.Clients.External).Verify(sent, DateTime.UtcNow, out _)!
+                .IsExternal ? "external" : "previous";
 
         ClusterSecret both = migrating.WithExternal([_company.Certificate], Now);
         Assert.Equal(("external", "previous"), (Judge(both, ann), Judge(both, root)));
@@ -104,7 +108,7 @@ public sealed class ExternalCaTests : IDisposable
         File.WriteAllText(SecretFile, Regex.Replace(_secret.Rotate(Now, s_year).Export(), "(?s)external-changed: .*?\n|"
             + "external-client-ca:.*?END CERTIFICATE-----\n", ""));
         Assert.Single(file.Read().Clients.External);
-        Assert.Contains("etcdctl 0.9.0", file.Error!.Message);
+        Assert.Contains("without the last change of the external client CAs", file.Error!.Message);
 
         Save(_secret.WithExternal([], Now.AddDays(-1)));
         Assert.Empty(file.Read().Clients.External);
@@ -119,6 +123,37 @@ public sealed class ExternalCaTests : IDisposable
         await using RunningServer server = await StartAsync();
 
         Assert.Contains("cluster secret trust", (await server.ConcernAsync(ConcernKind.CertificateExpiring, "CN=old")).Text);
+    }
+
+    [Theory]
+    [InlineData("O=SPIFFE, SERIALNUMBER=1", "O=SPIFFE, SERIALNUMBER=2", 1)]
+    [InlineData("CN=company", "CN=company", 1)]
+    [InlineData("CN=team 1", "CN=team 2", 2)]
+    public void The_expiry_of_an_external_CA_does_not_matter_once_its_successor_is_trusted(string old, string next, int expected)
+    {
+        static X509Certificate2 Create(string subject, int hoursLeft)
+        {
+            using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+            return new CertificateRequest(subject, key, HashAlgorithmName.SHA256)
+                .CreateSelfSigned(Now.AddHours(hoursLeft - 24), Now.AddHours(hoursLeft));
+        }
+
+        X509Certificate2 successor = Create(next, 15);
+        X509Certificate2[] watched = [.. ExternalCaInspector.WithoutSucceeded([Create(old, 3), successor])];
+
+        Assert.Equal((expected, successor), (watched.Length, watched[0]));
+    }
+
+    [Fact]
+    public async Task The_flag_adds_external_CAs_to_those_of_a_secret()
+    {
+        var other = new ExternalIssuer(_directory, "other");
+        await using RunningServer server = await RunningServer.StartAsync(_directory, _place, $"--cluster-secret={SecretFile}",
+            $"--external-ca-file={other.CaFile}");
+
+        await using EtcdClient ann = await LogInAsync(server, _company.Issue("ann", "CN=ann"));
+        await using EtcdClient bob = await LogInAsync(server, other.Issue("bob", "CN=bob"));
+        await server.AssertRejectsAsync(_place.PeerPort, Unknown, "CN=bob", other.Issue("bob", "CN=bob").Load());
     }
 
     [Theory]
@@ -219,7 +254,7 @@ public sealed class ExternalCaTests : IDisposable
         string path = Path.Combine(_directory, "server.pem");
         File.WriteAllText(path, CertificateWithKey.ToPem(own.Chain) + own.Key);
         return RunningServer.StartAsync(_directory, _place, $"--cert-file={path}", $"--key-file={path}", "--peer-auto-tls",
-            $"--trusted-ca-file={_company.CaFile}", "--client-cert-auth");
+            $"--trusted-ca-file={_company.CaFile}", $"--external-ca-file={_company.CaFile}", "--client-cert-auth");
     }
 
     /// <summary>Adds the certificate's user, and returns a client that has made a call with it.</summary>

@@ -1,9 +1,9 @@
-using System.Security.Cryptography;
-using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Quorate.Fairness;
 using Quorate.Http.Callers;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Simulation.Clients;
 
@@ -13,7 +13,7 @@ internal sealed class SimulatedCall(Account account, CancellationToken cancellat
 {
     private static readonly Dictionary<object, object> s_state = new()
     {
-        ["__HttpContext"] = new DefaultHttpContext { Connection = { ClientCertificate = CreateCertificate() } },
+        ["__HttpContext"] = CreateContext(),
     };
 
     protected override CancellationToken Aborted => cancellation;
@@ -32,10 +32,10 @@ internal sealed class SimulatedCall(Account account, CancellationToken cancellat
 
     public override string? MetadataOf(string name) => null;
 
-    private static X509Certificate2 CreateCertificate()
+    private static DefaultHttpContext CreateContext()
     {
-        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
-        return new CertificateRequest("CN=root", key, HashAlgorithmName.SHA256)
-            .CreateSelfSigned(DateTimeOffset.UnixEpoch, DateTimeOffset.UnixEpoch.AddYears(100));
+        var http = new DefaultHttpContext();
+        http.Features.Set<ITlsConnectionFeature>(new VerifiedCaller(tls: null, new(new CertifiedName("root", IsUri: false))));
+        return http;
     }
 }

@@ -1,4 +1,3 @@
-using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Quorate.Protocol.Transport.Tls;
@@ -23,9 +22,6 @@ internal sealed class CertificateAuthority(CertificateWithKey own, X509Certifica
 
     private const int SerialBytes = 16;
 
-    private readonly TrustAnchors _external = new(external);
-    private readonly TrustAnchors _announced = new([own.Certificate, .. previous, .. external]);
-
     public X509Certificate2 Certificate => own.Certificate;
 
     public X509Certificate2Collection Previous => previous;
@@ -34,9 +30,6 @@ internal sealed class CertificateAuthority(CertificateWithKey own, X509Certifica
 
     /// <summary>The certificates to trust in both directions: those of this CA and of the previous ones.</summary>
     public TrustAnchors Anchors { get; } = new([own.Certificate, .. previous]);
-
-    /// <summary>The CAs that a server names in the handshake. Go and Java send no certificate of any other.</summary>
-    public SslCertificateTrust? Announcement => _announced.Announcement;
 
     /// <param name="signer">The previous CA, which cross-signs the new one and passes on its external CAs; null for none.</param>
     public static CertificateAuthority Create(string name, DateTimeOffset now, TimeSpan lifetime,
@@ -76,22 +69,6 @@ internal sealed class CertificateAuthority(CertificateWithKey own, X509Certifica
     public CertificateAuthority WithoutPrevious() => new(own, [], external);
 
     public CertificateAuthority WithExternal(X509Certificate2Collection cas) => new(own, previous, cas);
-
-    /// <summary>
-    /// Returns why a caller's certificate is refused; null if it is accepted. An external CA cannot vouch for the user root or
-    /// for a holder of the secret. That is decided here, in the handshake, so no later check needs to know the issuer.
-    /// </summary>
-    /// <param name="now">The time in UTC.</param>
-    /// <param name="isExternal">Whether an external CA vouches for the caller, which then needs no CA of the secret.</param>
-    public string? GetCallerError(IReadOnlyList<X509Certificate2> sent, DateTime now, out bool isExternal)
-    {
-        bool isReserved = CertifiedName.Of(sent[0]).Text == "root" || Identity.IsOfHolder(sent[0]);
-        string? ofExternal = external.Count == 0 ? null : _external.GetError(sent, CertificateTrust.ClientUsage, now)
-            ?? (isReserved ? "an external CA cannot certify the user root or a holder of the cluster secret" : null);
-        isExternal = external.Count > 0 && ofExternal is null;
-        string? ofOwn = isExternal ? null : Anchors.GetError(sent, CertificateTrust.ClientUsage, now);
-        return ofOwn == CertificatePathBuilder.UnknownAuthority ? ofExternal ?? ofOwn : ofOwn;
-    }
 
     /// <summary>Creates a key, and a certificate for it.</summary>
     public CertificateWithKey Issue(Identity identity, DateTimeOffset now, TimeSpan lifetime)

@@ -111,7 +111,7 @@ internal sealed class ClusterSecret(string family, int generation, CertificateAu
         _ when family != last.Family => "the secret of another cluster",
         _ when OldestTrusted < last.OldestTrusted => "an older secret with retired CAs",
         _ when externalChanged < last.ExternalChanged => "a secret without the last change of the external client CAs (an old "
-            + "copy, or one that etcdctl 0.9.0 has rewritten; repeat the last `etcdctl cluster secret trust` or `distrust`)",
+            + "copy; repeat the last `etcdctl cluster secret trust` or `distrust`)",
         _ => null,
     };
 }

@@ -22,8 +22,12 @@ internal sealed class RenewingCertificate(ReloadingFile<ClusterSecret> secret, F
 
     private readonly Lock _lock = new();
     private (CertificateAuthority Issuer, DateTimeOffset Time, SslStreamCertificateContext Context)? _issued;
+    private SslCertificateTrust? _announced;
 
     public IOException? Error => secret.Error;
+
+    /// <summary>For a server, returns the CAs that it lists in the handshake as acceptable for client certificates.</summary>
+    public Func<SslCertificateTrust?>? Announce { get; set; }
 
     /// <summary>The issuing CA, from the current content of the secret's file.</summary>
     public CertificateAuthority Issuer => select(secret.Read());
@@ -40,10 +44,13 @@ internal sealed class RenewingCertificate(ReloadingFile<ClusterSecret> secret, F
         {
             CertificateAuthority issuer = Issuer;
             DateTimeOffset now = time.GetUtcNow();
-            if (_issued is not { } last || last.Issuer != issuer || now < last.Time || now - last.Time >= lifetime / 3)
+            SslCertificateTrust? announced = Announce?.Invoke();
+            if (_issued is not { } last || last.Issuer != issuer || announced != _announced
+                || now < last.Time || now - last.Time >= lifetime / 3)
             {
                 CertificateWithKey renewed = issuer.Issue(describe() with { HoldsSecret = true }, now, lifetime);
-                _issued = (issuer, now, CertificateContexts.Create(renewed.Chain, renewed.Key, issuer.Announcement));
+                _issued = (issuer, now, CertificateContexts.Create(renewed.Chain, renewed.Key, announced));
+                _announced = announced;
             }
 
             return _issued.Value.Context;

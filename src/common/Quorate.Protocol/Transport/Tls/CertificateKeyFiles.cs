@@ -11,10 +11,10 @@ namespace Quorate.Protocol.Transport.Tls;
 /// directory through a link. The content is parsed only if it has changed. While the files are invalid, as between writing the
 /// one and the other, the last good pair stays in use.
 /// </summary>
-/// <param name="clientTrust">
-/// For a server, the CAs that it lists in the handshake as acceptable for client certificates; null for none.
+/// <param name="announce">
+/// For a server, returns the CAs that it lists in the handshake as acceptable for client certificates.
 /// </param>
-internal sealed class CertificateKeyFiles(string certFile, string keyFile, CertificateTrust? clientTrust = null)
+internal sealed class CertificateKeyFiles(string certFile, string keyFile, Func<SslCertificateTrust?>? announce = null)
     : ICertificateSource
 {
     private readonly Lock _lock = new();
@@ -51,7 +51,7 @@ internal sealed class CertificateKeyFiles(string certFile, string keyFile, Certi
     private void Reload()
     {
         byte[] certBytes = PemFile.Read(certFile), keyBytes = PemFile.Read(keyFile);
-        SslCertificateTrust? announced = clientTrust?.ReadConfigured()?.Announcement;
+        SslCertificateTrust? announced = announce?.Invoke();
         bool isSameCert = certBytes.AsSpan().SequenceEqual(_certBytes);
         if (_context is not null && !isSameCert)
         {

@@ -1,31 +1,33 @@
-using System.Runtime.CompilerServices;
 using System.Security.Cryptography.X509Certificates;
 
 namespace Quorate.Protocol.Transport.Tls;
 
 /// <summary>
-/// The user name in a client certificate: its common name, or without one, its only URI, such as a SPIFFE ID. .NET's "simple
-/// name" must not be used, because it falls back to the organisation or an address.
+/// The user name in a client certificate. .NET's "simple name" must not be used, because it falls back to the organisation or an
+/// address.
 /// </summary>
-/// <param name="Text">Empty if the certificate has neither.</param>
+/// <param name="Text">Empty if the certificate has none.</param>
 internal sealed record CertifiedName(string Text, bool IsUri)
 {
     public static readonly CertifiedName None = new("", IsUri: false);
 
-    // All calls of a connection ask for the name of the same object.
-    private static readonly ConditionalWeakTable<X509Certificate2, CertifiedName> s_known = [];
+    /// <summary>Returns the name by etcd's rule, which knows only the common name.</summary>
+    public static CertifiedName CommonNameOf(X509Certificate2 certificate) =>
+        new(SubjectAttribute.OrNull(certificate, SubjectAttribute.CommonName) ?? "", IsUri: false);
 
-    public static CertifiedName Of(X509Certificate2 certificate) => s_known.GetValue(certificate, Read);
-
-    private static CertifiedName Read(X509Certificate2 certificate)
+    /// <summary>Returns the only URI if it is a SPIFFE ID, else the common name, and without one the only URI.</summary>
+    public static CertifiedName Of(X509Certificate2 certificate)
     {
-        if (SubjectAttribute.OrNull(certificate, SubjectAttribute.CommonName) is { Length: > 0 } common)
-        {
-            return new CertifiedName(common, IsUri: false);
-        }
+        CertifiedName common = CommonNameOf(certificate);
 
         // Issuers put any text into the field for URIs. Without a scheme, it could be the name of a person.
-        return CertificateNames.Of(certificate).Uris is [var uri] && uri.Contains(':', StringComparison.Ordinal)
-            ? new CertifiedName(uri, IsUri: true) : None;
+        if (CertificateNames.Of(certificate).Uris is not [var uri] || !uri.Contains(':', StringComparison.Ordinal))
+        {
+            return common;
+        }
+
+        // SPIRE copies a workload's first DNS name into the common name, and the workload's owner chooses that name.
+        bool isSpiffeId = uri.StartsWith("spiffe:", StringComparison.OrdinalIgnoreCase);
+        return isSpiffeId || common == None ? new CertifiedName(uri, IsUri: true) : common;
     }
 }

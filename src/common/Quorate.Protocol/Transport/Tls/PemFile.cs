@@ -98,6 +98,20 @@ internal static class PemFile
         return (all, text.AsSpan().Count($"{CertificateLabel}---") > 2 * all.Count);
     }
 
+    /// <summary>Returns the certificates of a file of CAs, and throws unless all of them can be read.</summary>
+    public static X509Certificate2Collection AllAuthorities(string path, byte[] content)
+    {
+        (X509Certificate2Collection found, bool hasDamage) = Authorities(path, content);
+        if (hasDamage)
+        {
+            throw new PemException($"{path} has a certificate that is damaged, has trust settings, or stands between brackets or "
+                + "quotes. Each must begin and end on a line of its own");
+        }
+
+        CheckComplete(path, content);
+        return found;
+    }
+
     /// <summary>Returns the revocation lists in PEM text, and skips blocks of other kinds. There may be none.</summary>
     /// <exception cref="PemException">A list is damaged or cut short, so its certificates would not be refused.</exception>
     public static List<byte[]> RevocationLists(string path, byte[] content)
@@ -279,6 +293,12 @@ internal static class PemFile
         {
             return "tls: failed to find certificate PEM data in certificate input, but did find a private key; "
                 + "PEM inputs may have been switched";
+        }
+
+        if (labels.Contains(CertificateLabel))
+        {
+            return "tls: failed to find any PEM data in certificate input, because each certificate is damaged, or stands "
+                + "between brackets or quotes";
         }
 
         return $"tls: failed to find \"{CertificateLabel}\" PEM block in certificate input {Skipped(labels)}";

@@ -20,7 +20,7 @@ internal sealed record ApiOptions
     /// </summary>
     public TimeSpan WatchProgressInterval { get; init; } = TimeSpan.FromMinutes(10);
 
-    /// <summary>Whether the common name in a client's certificate identifies the user.</summary>
+    /// <summary>Whether a client's certificate identifies the user. One of an external CA always does.</summary>
     public bool ClientCertAuth { get; init; }
 
     /// <summary>
@@ -28,6 +28,9 @@ internal sealed record ApiOptions
     /// revokes the certificate. In etcd, the certificate of a deleted user can still grant leases and list the members.
     /// </summary>
     internal bool RequiresKnownUser { get; init; }
+
+    /// <summary>Whether the member has a cluster secret or --external-ca-file.</summary>
+    internal bool MayHaveExternalCas { get; init; }
 
     /// <summary>Whether the health service reports NOT_SERVING during a defragmentation.</summary>
     public bool StopOnDefrag { get; init; }

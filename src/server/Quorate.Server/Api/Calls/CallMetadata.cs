@@ -1,4 +1,3 @@
-using System.Security.Cryptography.X509Certificates;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Quorate.Http.Callers;
@@ -23,8 +22,9 @@ internal static class CallMetadata
     public static HttpContext HttpOf(ServerCallContext call) =>
         call is GrpcCall grpc ? grpc.Http : (HttpContext)call.UserState["__HttpContext"];
 
-    public static X509Certificate2? CertificateOf(ServerCallContext call) =>
-        call is GrpcCall grpc ? grpc.Stream.Tls?.ClientCertificate : HttpOf(call).Connection.ClientCertificate;
+    /// <summary>Returns null if the client has shown no certificate.</summary>
+    public static VerifiedCaller? VerifiedCallerOf(ServerCallContext call) =>
+        call is GrpcCall grpc ? grpc.Stream.Tls as VerifiedCaller : VerifiedCaller.Of(HttpOf(call).Features);
 
     /// <summary>
     /// Returns the authentication token from the call's metadata "token" or else "authorization", without a leading "Bearer ";

@@ -1,6 +1,7 @@
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
 using Quorate.Auth;
+using Quorate.Http.Callers;
 using Quorate.Protocol;
 using Quorate.Protocol.Transport.Tls;
 
@@ -11,94 +12,108 @@ internal sealed class CertificateLogin(AuthStore auth, ApiOptions options)
 {
     private static readonly string[] s_relayHeaders = ["Origin", "Sec-Fetch-Site", "Forwarded", "Via", "X-Real-IP"];
 
+    /// <summary>X-Forwarded-Proto is no sign of a relay here, because a pod's own sidecar adds it.</summary>
+    public static bool IsRelayed(ServerCallContext call) => (CallMetadata.ValueOf(call, "via")
+        ?? CallMetadata.ValueOf(call, "forwarded") ?? CallMetadata.ValueOf(call, "x-forwarded-for")) is not null;
+
     /// <summary>
-    /// Returns the name that the call's certificate claims for it; null if there is no certificate, or it does not count.
+    /// Returns what shows that a browser or a reverse proxy has sent an HTTP request, as in "a request with the header Via"; null
+    /// if nothing does. By default, nginx adds no header, but speaks HTTP/1.0.
     /// </summary>
-    public CertifiedName? ClaimOf(ServerCallContext call)
+    public static string? FindTraceOfRelay(HttpContext http)
+    {
+        if (HttpProtocol.IsHttp10(http.Request.Protocol))
+        {
+            return "in HTTP/1.0";
+        }
+
+        string? header = http.Request.Headers.Keys.FirstOrDefault(each =>
+            s_relayHeaders.Contains(each, StringComparer.OrdinalIgnoreCase)
+            || each.StartsWith("X-Forwarded-", StringComparison.OrdinalIgnoreCase));
+        return header is null ? null : $"with the header {header}";
+    }
+
+    /// <summary>Whether a certificate's name counts. As in etcd, --trusted-ca-file alone only admits its callers.</summary>
+    public bool Identifies(CallerStanding standing) => options.ClientCertAuth || standing.IsExternal;
+
+    /// <summary>Returns what the call's certificate claims for it; null if there is none, or it does not count.</summary>
+    public CallerStanding? ClaimOf(ServerCallContext call)
     {
         if (call is GatewayCallContext)
         {
             return ClaimOf(CallMetadata.HttpOf(call));
         }
 
-        if (!options.ClientCertAuth || CallMetadata.CertificateOf(call) is not { } certificate)
+        if (CallMetadata.VerifiedCallerOf(call)?.Standing is not { } standing || !Identifies(standing))
         {
             return null;
         }
 
         // A proxy's URI must not log in all of its clients. A common name counts whatever the headers say, as in etcd.
-        CertifiedName name = CertifiedName.Of(certificate);
-        return name.IsUri && IsRelayed(call) ? CertifiedName.None : name;
+        return standing.Name.IsUri && IsRelayed(call) ? standing with { Name = CertifiedName.None } : standing;
     }
 
     /// <summary>
-    /// Returns the name that the certificate of an HTTP request claims for it; null for none. Browsers present their certificate
-    /// for any page, and reverse proxies for any client, so a request that shows a trace of either claims nothing.
+    /// Returns what the certificate of an HTTP request claims for it; null for nothing. Browsers present their certificate for
+    /// any page, and reverse proxies for any client, so a request that shows a trace of either claims nothing.
     /// </summary>
-    public CertifiedName? ClaimOf(HttpContext http) => NameOf(http) is { } name && FindRelayHeader(http) is null ? name : null;
+    public CallerStanding? ClaimOf(HttpContext http)
+    {
+        if (VerifiedCaller.Of(http.Features)?.Standing is not { FollowsEtcd: false, Name.Text.Length: > 0 } standing)
+        {
+            return null;
+        }
+
+        return Identifies(standing) && FindTraceOfRelay(http) is null ? standing : null;
+    }
 
     /// <summary>
     /// Returns the user as which the certificate logs a call in. It is null or, like in etcd, empty if the call stays nameless.
     /// A common name counts even if it is no user's, and is then denied everything.
     /// </summary>
-    public string? UserOf(ServerCallContext call) => ClaimOf(call) is { } name ? UserOf(call, name, auth.View) : null;
+    public string? UserOf(ServerCallContext call) => ClaimOf(call) is { } claim ? UserOf(call, claim.Name, auth.View) : null;
 
     /// <summary>Returns the caller that a claim stands for; null for none.</summary>
     /// <exception cref="EtcdException">The name must be that of a user, and is not.</exception>
-    public AuthInfo? Resolve(ServerCallContext call, CertifiedName claim)
+    public AuthInfo? Resolve(ServerCallContext call, CallerStanding claim)
     {
         AuthView view = auth.View;
-        return UserOf(call, claim, view) switch
-        {
-            null => null,
-            "" when options.RequiresKnownUser => null,
-            var user when options.RequiresKnownUser && !view.Users.ContainsKey(user) => throw EtcdErrors.PermissionDenied,
-            var user => view.Identify(user),
-        };
-    }
-
-    /// <summary>Whether a claim would be refused because this member knows no such user.</summary>
-    public bool LacksUser(CertifiedName claim) =>
-        claim.Text.Length > 0 && (claim.IsUri || options.RequiresKnownUser) && !auth.View.Users.ContainsKey(claim.Text);
-
-    /// <summary>Says why the name in a JSON request's certificate has not logged it in; null if that is not its fault.</summary>
-    public string? ExplainRefusal(HttpContext http, Status status)
-    {
-        if (status.Detail != EtcdErrors.UserNameEmpty.Message || NameOf(http) is not { } name)
+        if (UserOf(call, claim.Name, view) is not { } user)
         {
             return null;
         }
 
-        return FindRelayHeader(http) switch
+        if (!NeedsKnownUser(claim) || view.Users.ContainsKey(user))
         {
-            { } header => $"a request with the header {header} does not log in by certificate; use a password",
-            _ when auth.View.HasRootRole(name.Text) =>
-                "a user with the role root does not log in to the JSON gateway by certificate; use a password, or gRPC",
-            _ => LacksUser(name) ? $"there is no user {name.Text}; add one, or use a password" : null,
-        };
+            return view.Identify(user);
+        }
+
+        if (user.Length > 0)
+        {
+            throw EtcdErrors.PermissionDenied;
+        }
+
+        return null;
     }
 
-    /// <summary>
-    /// The JSON gateway never logs an administrator in, because a reverse proxy may leave no trace, and its certificate may have
-    /// been given the name of one when names had no effect there.
-    /// </summary>
-    private static string? UserOf(ServerCallContext call, CertifiedName claim, AuthView view)
+    /// <summary>Whether a certificate counts only for an existing user, so that deleting the user revokes it.</summary>
+    public bool NeedsKnownUser(CallerStanding claim) => options.RequiresKnownUser || claim.IsOnlyExternal;
+
+    /// <summary>Whether a claim would be refused because this member knows no such user.</summary>
+    public bool LacksUser(CallerStanding claim) => claim.Name.Text.Length > 0 && (claim.Name.IsUri || NeedsKnownUser(claim))
+        && !auth.View.Users.ContainsKey(claim.Name.Text);
+
+    private static string? UserOf(ServerCallContext call, CertifiedName name, AuthView view)
     {
-        bool isJson = call is GatewayCallContext;
-        bool isNameless = (claim.IsUri && !view.Users.ContainsKey(claim.Text)) || (isJson && view.HasRootRole(claim.Text));
-        string? nameless = isJson ? null : "";
-        return isNameless ? nameless : claim.Text;
+        bool isUnknownUri = name.IsUri && !view.Users.ContainsKey(name.Text);
+        if (call is GatewayCallContext)
+        {
+            // A reverse proxy may leave no trace, so it must at least never lend the rights of an administrator.
+            bool isAdministrator = view.HasRootRole(name.Text);
+            return isUnknownUri || isAdministrator ? null : name.Text;
+        }
+
+        // As in etcd, a gRPC caller without a user has the empty name.
+        return isUnknownUri ? "" : name.Text;
     }
-
-    /// <summary>X-Forwarded-Proto is no sign of a relay here, because a pod's own sidecar adds it.</summary>
-    private static bool IsRelayed(ServerCallContext call) => (CallMetadata.ValueOf(call, "via")
-        ?? CallMetadata.ValueOf(call, "forwarded") ?? CallMetadata.ValueOf(call, "x-forwarded-for")) is not null;
-
-    private static string? FindRelayHeader(HttpContext http) => http.Request.Headers.Keys.FirstOrDefault(header =>
-        s_relayHeaders.Contains(header, StringComparer.OrdinalIgnoreCase)
-        || header.StartsWith("X-Forwarded-", StringComparison.OrdinalIgnoreCase));
-
-    private CertifiedName? NameOf(HttpContext http) => options.ClientCertAuth
-        && http.Connection.ClientCertificate is { } certificate && CertifiedName.Of(certificate) is { Text.Length: > 0 } name
-            ? name : null;
 }

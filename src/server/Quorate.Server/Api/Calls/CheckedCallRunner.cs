@@ -21,9 +21,9 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
     private bool AwaitsSnapshot => _member.Keyspace.IsLoading && _method.UsesKeys;
 
     /// <summary>
-    /// Refuses a call that this member cannot serve in its present state: it has diverged, or lacks the leader that the caller
-    /// requires. Range, Put, DeleteRange and Txn bypass <c>RunAsync</c> for speed and make only this check, because
-    /// <c>KvService</c> identifies their callers itself.
+    /// Refuses a call that this member cannot serve in its present state: it has diverged, lacks the leader that the caller
+    /// requires, or has authentication off for an external caller. Range, Put, DeleteRange and Txn bypass <c>RunAsync</c> for
+    /// speed and make only this check, because <c>KvService</c> identifies their callers itself.
     /// </summary>
     public void CheckMember(ServerCallContext call)
     {
@@ -36,6 +36,11 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
         {
             throw EtcdErrors.NoLeader;
         }
+
+        if (IsRefusedAsExternal(call))
+        {
+            throw ExternalCallerGuard.Refusal;
+        }
     }
 
     /// <summary>
@@ -46,6 +51,11 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
         if (AwaitsSnapshot)
         {
             return CheckLaterAsync(request, call);
+        }
+
+        if (IsRefusedAsExternal(call))
+        {
+            return CatchUpAndCheckAsync(call);
         }
 
         CheckMember(call);
@@ -123,6 +133,16 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
 
         error = longLived?.Explain(error) ?? error;
         return error is null ? Task.CompletedTask : Task.FromException(ErrorTranslation.Translate(_method, error, call));
+    }
+
+    private bool IsRefusedAsExternal(ServerCallContext call) =>
+        _method.Right != RpcRight.Anyone && services.ExternalCallers.Refuses(call);
+
+    /// <summary>Authentication may just have been enabled through another member.</summary>
+    private async Task CatchUpAndCheckAsync(ServerCallContext call)
+    {
+        await services.ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
+        CheckMember(call);
     }
 
     private async Task CheckLaterAsync(object? request, ServerCallContext call)

@@ -9,8 +9,9 @@ namespace Quorate.Server.Api.Calls;
 
 /// <summary>
 /// Ends a call that could otherwise last forever, such as a watch, when its client should move to another member: this one has
-/// diverged, has a full disk, has lost its leader, or is stopping. The constructor selects the reasons that apply to the method.
-/// The handler sees only that the call's cancellation token is cancelled, and <c>Explain</c> supplies the error for the client.
+/// diverged, has a full disk, has lost its leader, or is stopping. That of an external caller also ends with authentication. The
+/// constructor selects the reasons that apply to the method. The handler sees only that the call's cancellation token is
+/// cancelled, and <c>Explain</c> supplies the error for the client.
 /// </summary>
 internal sealed class LongLivedCallCanceller : IDisposable
 {
@@ -19,6 +20,7 @@ internal sealed class LongLivedCallCanceller : IDisposable
     private readonly CancellationToken _diverged;
     private readonly CancellationToken _diskFull;
     private readonly CancellationToken _stopping;
+    private readonly CancellationToken _authDisabled;
     private readonly LeaderLossNotifier.Subscription _leader;
     private readonly CancellationTokenSource _ended;
 
@@ -43,8 +45,13 @@ internal sealed class LongLivedCallCanceller : IDisposable
         // Only streams whose clients require a leader end when the leader is lost. As in etcd, a call that waits for a lock keeps
         // its place in the queue.
         _leader = method.IsLongLivedStream && CallMetadata.WantsLeader(call) ? services.LeaderLoss.Subscribe() : default;
+        if (method.Right != RpcRight.Anyone && services.ExternalCallers.Concerns(call))
+        {
+            _authDisabled = services.ExternalCallers.Disabled;
+        }
+
         _ended = CancellationTokenSource.CreateLinkedTokenSource(
-            call.CancellationToken, _diverged, _diskFull, _stopping, _leader.Lost);
+            call.CancellationToken, _diverged, _diskFull, _stopping, _leader.Lost, _authDisabled);
         call.TokenOverride = _ended.Token;
         Count(1);
     }
@@ -64,6 +71,7 @@ internal sealed class LongLivedCallCanceller : IDisposable
     public EtcdException? Explain(Exception? error) => error switch
     {
         EtcdException { Code: not StatusCode.Cancelled } => null,
+        _ when _authDisabled.IsCancellationRequested => ExternalCallerGuard.Refusal,
         _ when _diverged.IsCancellationRequested => _services.Member.Divergence.Error,
         _ when _diskFull.IsCancellationRequested => DiskFullRetry.StreamError,
         _ when _leader.Lost.IsCancellationRequested => EtcdErrors.NoLeader,

@@ -86,6 +86,11 @@ internal sealed class MethodCallTelemetry(IMethod method, MemberMetrics all, Ser
             RequestSpans.EndCall(span, method, record);
         }
 
+        if (status.StatusCode != StatusCode.OK)
+        {
+            context.CertificateAdvice.LogIfDenied(call, status.Detail);
+        }
+
         if (IsUnary)
         {
             SlowCallLog.LogIfSlow(call, record, context.Member, context.Options);

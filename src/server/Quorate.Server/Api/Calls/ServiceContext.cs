@@ -7,7 +7,6 @@ using Quorate.Http.Callers;
 using Quorate.Http.Rpc;
 using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
-using Quorate.Protocol.Transport.Tls;
 using Quorate.Replication;
 using Quorate.Replication.Running;
 using Quorate.Server.Api.Tenants;
@@ -60,11 +59,15 @@ internal sealed class ServiceContext(Member member, ApiOptions options)
     {
         RequiresLogin = () => member.Auth.IsEnabled,
         UserOfToken = token => member.Auth.UserOfToken(CallMetadata.WithoutScheme(token)),
-        UserOfCertificate = certificate => options.ClientCertAuth ? CertifiedName.Of(certificate).Text : null,
-        NameOfCertificate = certificate => CertifiedName.Of(certificate).Text,
+        UserOfCertificate = standing => options.ClientCertAuth || standing.IsExternal ? standing.Name.Text : null,
+        NameOfCertificate = standing => standing.Name.Text,
     };
 
     internal CertificateLogin Certificates { get; } = new(member.Auth, options);
+
+    internal CertificateRefusalAdvice CertificateAdvice => field ??= new(member, Certificates);
+
+    internal ExternalCallerGuard ExternalCallers { get; } = new(member.Auth, options);
 
     /// <summary>
     /// Enforces the limits that an administrator has set for users and key prefixes, such as on bytes, keys or watchers.
@@ -151,6 +154,7 @@ internal sealed class ServiceContext(Member member, ApiOptions options)
 
         if (!member.Auth.IsEnabled)
         {
+            ExternalCallers.ThrowIfConcerned(call);
             return null;
         }
 
@@ -172,9 +176,9 @@ internal sealed class ServiceContext(Member member, ApiOptions options)
             return null;
         }
 
-        // The user may just have been added through another member, so catch up before refusing the certificate. Without
-        // RequiresKnownUser, nameless callers may make some calls, which must not begin to need a quorum.
-        if (options.RequiresKnownUser && Certificates.LacksUser(claim))
+        // The user may just have been added through another member, so catch up before refusing the certificate. Where
+        // no known user is needed, nameless callers may make some calls, which must not begin to need a quorum.
+        if (Certificates.NeedsKnownUser(claim) && Certificates.LacksUser(claim))
         {
             await ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
         }
@@ -392,6 +396,26 @@ internal sealed class ServiceContext(Member member, ApiOptions options)
             request.Header = new RequestHeader { Username = caller.Username, AuthRevision = caller.Revision };
         }
 
+        return call is not null && ExternalCallers.Concerns(call) && ExternalCallers.FindRefusal(request) is not null
+            ? CheckAgainAndSubmitAsync(request, call, cancellation)
+            : Submit(request, call, cancellation);
+    }
+
+    /// <summary>The permission may just have been granted through another member, so this catches up before it refuses.</summary>
+    private async ValueTask<object> CheckAgainAndSubmitAsync(InternalRaftRequest request, ClientCall call,
+        CancellationToken cancellation)
+    {
+        await ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
+        if (ExternalCallers.FindRefusal(request) is { } refusal)
+        {
+            throw refusal;
+        }
+
+        return await Submit(request, call, cancellation).ConfigureAwait(false);
+    }
+
+    private ValueTask<object> Submit(InternalRaftRequest request, ClientCall? call, CancellationToken cancellation)
+    {
         try
         {
             RequestSpans.Mark("Send raft proposal");

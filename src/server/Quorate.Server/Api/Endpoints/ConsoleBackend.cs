@@ -1,10 +1,13 @@
 using System.Net;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
 using Quorate.Auth;
 using Quorate.Auth.Errors;
 using Quorate.Client;
 using Quorate.Fairness;
+using Quorate.Http.Callers;
 using Quorate.Http.Rpc;
+using Quorate.Protocol.Transport.Tls;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Browser;
 using Quorate.WebConsole;
@@ -62,9 +65,14 @@ internal sealed class ConsoleBackend(ServiceContext services, GrpcDispatcher dis
         ConnectionCallMemory charges = services.AccountFinder.ChargesOf(http);
         (IPAddress? address, int port) = (http.Connection.RemoteIpAddress, http.Connection.RemotePort);
         string token = CallMetadata.WithoutScheme(http.Request.Headers.Authorization.ToString());
+
+        // The certificate logs none of these calls in, but those of an external caller must still end with authentication.
+        VerifiedCaller? external = VerifiedCaller.Of(http.Features)?.Standing is { IsOnlyExternal: true } standing
+            ? new VerifiedCaller(tls: null, standing with { Name = CertifiedName.None }) : null;
         await using EtcdClient client = _clients.Create(http, token, call =>
         {
             (call.Connection.RemoteIpAddress, call.Connection.RemotePort) = (address, port);
+            call.Features.Set<ITlsConnectionFeature>(external);
             return AspNetGrpcStream.RunAsync(call, charges, dispatcher.Find);
         });
         http.Response.ContentType = "application/json";

@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Http;
 using Quorate.Auth;
 using Quorate.Auth.Errors;
+using Quorate.Http.Callers;
 using Quorate.Http.Rpc;
 using Quorate.Replication.Running;
 using Quorate.Server.Api.Calls;
@@ -39,15 +40,23 @@ internal sealed class ConsoleEndpoints
     /// </summary>
     public async Task<bool> TryHandleAsync(HttpContext context, string path)
     {
-        if (path.StartsWith(ConsoleRoutes.Prefix, StringComparison.Ordinal))
+        bool isForBackend = path.StartsWith(ConsoleRoutes.Prefix, StringComparison.Ordinal);
+        if (!isForBackend && path is not ("/quorate/revisions" or "/quorate/load"))
         {
-            await _backend.HandleAsync(context, path, await CallerAsync(context).ConfigureAwait(false)).ConfigureAwait(false);
+            return await _pages.TryHandleAsync(context, path).ConfigureAwait(false);
+        }
+
+        if (!_services.Member.Auth.IsEnabled && VerifiedCaller.Of(context.Features) is { Standing.IsOnlyExternal: true })
+        {
+            await HttpEndpoints.TextAsync(context, StatusCodes.Status403Forbidden, $"{ExternalCallerGuard.RefusalText}\n")
+                .ConfigureAwait(false);
             return true;
         }
 
-        if (path is not ("/quorate/revisions" or "/quorate/load"))
+        if (isForBackend)
         {
-            return await _pages.TryHandleAsync(context, path).ConfigureAwait(false);
+            await _backend.HandleAsync(context, path, await CallerAsync(context).ConfigureAwait(false)).ConfigureAwait(false);
+            return true;
         }
 
         if (!HttpMethods.IsGet(context.Request.Method))
@@ -74,11 +83,10 @@ internal sealed class ConsoleEndpoints
     }
 
     /// <summary>
-    /// Whether the request's client certificate identifies a user. The routes for load and revisions then need no token. "etcdutl
-    /// undo --time" and "etcdctl console" may authenticate in this way.
+    /// Whether the request's client certificate identifies a user. The routes for load and revisions then need no token.
     /// </summary>
     private bool IsCertified(HttpContext context) =>
-        _services.Certificates.ClaimOf(context) is { } name && !_services.Certificates.LacksUser(name);
+        _services.Certificates.ClaimOf(context) is { } claim && !_services.Certificates.LacksUser(claim);
 
     /// <summary>
     /// Returns the user whose token is in the Authorization header; null if there is no valid token, or authentication is off.

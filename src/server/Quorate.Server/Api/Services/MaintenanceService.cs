@@ -160,8 +160,15 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         return response;
     }
 
-    public override async Task Snapshot(SnapshotRequest request, IServerStreamWriter<SnapshotResponse> responseStream,
+    public override Task Snapshot(SnapshotRequest request, IServerStreamWriter<SnapshotResponse> responseStream,
         ServerCallContext context)
+    {
+        Task sending = SendSnapshotAsync(responseStream, context);
+        CallMetadata.VerifiedCallerOf(context)?.LetFinish(context, sending);
+        return sending;
+    }
+
+    private async Task SendSnapshotAsync(IServerStreamWriter<SnapshotResponse> responseStream, ServerCallContext context)
     {
         long start = Stopwatch.GetTimestamp();
         await ConfirmLearnerIsCurrentAsync(context.CancellationToken).ConfigureAwait(false);

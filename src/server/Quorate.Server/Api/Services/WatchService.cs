@@ -156,6 +156,10 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
                 ByteString key = request.Key.IsEmpty ? ByteString.CopyFrom(0) : request.Key;
                 services.Member.Auth.CheckRange(caller, key, request.RangeEnd);
             }
+            else
+            {
+                services.ExternalCallers.ThrowIfConcerned(context);
+            }
 
             long? created = services.Limits.CreateWatch(stream, request, caller?.Username);
             _permissions.Review(stream, view);
@@ -168,6 +172,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         catch (EtcdException error)
         {
             services.Calls.KeepRefusal(ServiceContext.OriginOf(context), request, error);
+            services.CertificateAdvice.LogIfDenied(context, error.Message);
             if (error.Kind == EtcdErrorKind.InvalidAuthToken && stream.Count == 0 && request.StartRevision > 0
                 && _grace.Covers(CallMetadata.ValueOf(context, "user-agent"), CallMetadata.TokenOf(context)))
             {

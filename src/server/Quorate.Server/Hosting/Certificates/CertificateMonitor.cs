@@ -8,7 +8,8 @@ namespace Quorate.Server.Hosting.Certificates;
 /// soon or cannot be used as findings of the member, the concerns that appear in its log and in the cluster's health assessment.
 /// </summary>
 /// <param name="secret">Null if the member has no cluster secret.</param>
-internal sealed class CertificateMonitor(Member member, IReadOnlyList<TlsCertificateInspector> uses, ClusterSecretMonitor? secret)
+internal sealed class CertificateMonitor(Member member, IReadOnlyList<TlsCertificateInspector> uses, CallerMonitor callers,
+    ClusterSecretMonitor? secret)
 {
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(2);
 
@@ -53,7 +54,7 @@ internal sealed class CertificateMonitor(Member member, IReadOnlyList<TlsCertifi
         [
             .. _used.Where(each => now > each.Expiry.Warning).DistinctBy(each => (each.Subject, each.File))
                 .Select(each => Describe(each, now)),
-            .. lasting, .. secret?.Check(now) ?? [],
+            .. lasting, .. callers.Check(now), .. secret?.Check(now) ?? [],
         ], logsEachText: true);
         _problems = problems;
     }

@@ -9,19 +9,12 @@ using Quorate.Server.Hosting.Flags;
 namespace Quorate.Server.Hosting.Certificates;
 
 /// <summary>
-/// Supports the rotation of a member's cluster secret, the file with the CAs of the cluster. It closes connections whose CA has
-/// been retired, and reports the callers that still use a previous CA or an expiring certificate. It also warns if the cluster
-/// allows plain HTTP or has authentication disabled.
+/// Supports the rotation of a member's cluster secret, the file with the CAs of the cluster. It reports the callers that still
+/// use a previous CA or an expiring certificate. It also warns if the cluster allows plain HTTP or has authentication disabled.
 /// </summary>
 internal sealed class ClusterSecretMonitor(Member member, ClusterSecretFlags flags, ReloadingFile<ClusterSecret> file,
     CallerCertificateRegistry peers, CallerCertificateRegistry clients, EtcdLog log)
 {
-    /// <summary>
-    /// The maximum number of callers that are reported for using a previous CA, and likewise for an expiring certificate. It is
-    /// low because the report that a member sends to its peers has to fit into an HTTP header.
-    /// </summary>
-    private const int MaxCallers = 4;
-
     private ClusterSecret? _last;
     private bool _wasReady;
 
@@ -36,12 +29,6 @@ internal sealed class ClusterSecretMonitor(Member member, ClusterSecretFlags fla
                 ("external-client-cas", secret.Clients.External.Select(ca => ca.Subject)));
         }
 
-        foreach (CallerCertificateRegistry.Caller caller in peers.CloseUntrusted(secret.Peers)
-            .Concat(clients.CloseUntrusted(secret.Clients)).Where(each => !each.HoldsSecret && !each.IsDialed))
-        {
-            log.Warn("closing a connection whose CA has been retired", ("owner", $"{caller}"), ("issuer", caller.Issuer));
-        }
-
         string[] current = [secret.Peers.Certificate.Subject, secret.Clients.Certificate.Subject];
         IEnumerable<CallerCertificateRegistry.Caller> previous = peers.List().Concat(clients.List())
             .Where(each => !current.Contains(each.Issuer)).OrderBy(each => each.Owner, StringComparer.Ordinal);
@@ -51,14 +38,14 @@ internal sealed class ClusterSecretMonitor(Member member, ClusterSecretFlags fla
             Fingerprint = secret.Fingerprint,
             TrustsPrevious = secret.TrustsPrevious,
             ExternalChanged = secret.ExternalChanged,
-            PreviousCallers = { previous.Select(each => $"{each}").Distinct().Take(MaxCallers) },
+            PreviousCallers = { previous.Select(each => $"{each}").Distinct().Take(CallerMonitor.MaxCallers) },
         };
         return
         [
             .. FindGaps(),
             .. peers.ListExpiring().Concat(clients.ListExpiring()).Where(each => current.Contains(each.Issuer))
                 .OrderBy(each => each.Expiry.End).ThenBy(each => each.Owner, StringComparer.Ordinal)
-                .DistinctBy(each => each.Owner).Take(MaxCallers)
+                .DistinctBy(each => each.Owner).Take(CallerMonitor.MaxCallers)
                 .Select(each => new Concern(ConcernKind.CertificateExpiring, 0, $"The certificate with which {each.Owner} "
                     + $"connects {each.Expiry.Describe(now)}. Renew it with `etcdctl cluster issue`, and restart that program")),
         ];
@@ -78,7 +65,8 @@ internal sealed class ClusterSecretMonitor(Member member, ClusterSecretFlags fla
         else if (isServing && !member.Auth.IsEnabled)
         {
             yield return new Concern(ConcernKind.Unprotected, 0, "Authentication is disabled, so every certificate gives full "
-                + "access. Add users for your clients, and run `etcdctl user add root --no-password` and `etcdctl auth enable`");
+                + "access, unless it is from an external CA. Add users for your clients, and run `etcdctl user add root "
+                + "--no-password` and `etcdctl auth enable`");
         }
     }
 }

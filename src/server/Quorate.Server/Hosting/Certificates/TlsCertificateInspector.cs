@@ -25,6 +25,9 @@ internal sealed class TlsCertificateInspector(string name, ICertificateSource? o
     /// <summary>The path of the revocation lists against which callers are checked; empty for none.</summary>
     public string CrlFile { get; init; } = "";
 
+    /// <inheritdoc cref="TlsFiles.ExternalCas"/>
+    public ReloadingFile<X509Certificate2Collection>? ExternalCas { get; init; }
+
     /// <summary>Returns whether peers verify the certificate when the member calls them.</summary>
     public Func<bool>? IsVerifiedAsClient { get; init; }
 
@@ -39,6 +42,7 @@ internal sealed class TlsCertificateInspector(string name, ICertificateSource? o
         new(name, tls.Own, tls.CertFile, tls.Trust, tls.TrustedCaFile)
         {
             IsGenerated = tls.IsGenerated,
+            ExternalCas = tls.ExternalCas,
             CrlFile = tls.DemandsCertificate ? tls.CrlFile : "",
             IsVerifiedAsClient = isVerifiedAsClient,
         };
@@ -55,6 +59,7 @@ internal sealed class TlsCertificateInspector(string name, ICertificateSource? o
         bool hasValidPath = chain.Length > 0 && anchors is not null && ((string[])[CertificateTrust.ServerUsage,
             CertificateTrust.ClientUsage]).Any(usage => anchors.GetError(chain, usage, now.UtcDateTime) is null);
         UsedCertificate[] used = [.. chain.Take(1).Select(DescribeOwn), .. DescribeCas(chain, anchors, hasValidPath)];
+        UsedCertificate[] external = [.. DescribeExternalCas()];
         List<string> problems = [.. FindFileProblems(anchors)];
         if (IsVerifiedAsClient?.Invoke() == true && LacksClientUsage(chain, anchors, hasValidPath, now.UtcDateTime))
         {
@@ -75,7 +80,7 @@ internal sealed class TlsCertificateInspector(string name, ICertificateSource? o
             problems.Add($"may refuse its peers, because {caFile} no longer verifies its own {certFile}. Add the missing CA");
         }
 
-        return ([.. used, .. DescribeExternalCas()], [.. problems]);
+        return ([.. used, .. external], [.. problems]);
     }
 
     /// <summary>Only a path shows which of the CAs that are sent along matter. Without one, the leaf alone is judged.</summary>
@@ -92,10 +97,10 @@ internal sealed class TlsCertificateInspector(string name, ICertificateSource? o
             yield return $"keeps using the earlier content of a file, so repair it before a restart: {ofOwn.Message}";
         }
 
-        if (ofCas is not null)
+        foreach (IOException error in ((IOException?[])[ofCas, ExternalCas?.Error]).OfType<IOException>())
         {
             yield return "keeps using the earlier content of a file, and so still trusts all earlier CAs, also those that you "
-                + $"have removed. Repair it before a restart: {ofCas.Message}";
+                + $"have removed. Repair it before a restart: {error.Message}";
         }
 
         if (anchors is { IsIncomplete: true })
@@ -134,11 +139,18 @@ internal sealed class TlsCertificateInspector(string name, ICertificateSource? o
                 CertificateExpiry.Of(each.Ca, isCa: true), each.IsEssential && !hasValidPath, Remedy));
     }
 
-    private IEnumerable<UsedCertificate> DescribeExternalCas() =>
-        ((own as RenewingCertificate)?.Issuer.External ?? []).OrderByDescending(ca => ca.NotAfter)
-        .DistinctBy(ca => ca.GetPublicKeyString())
-        .Select(ca => new UsedCertificate("external_ca", ca.Subject, caFile, CertificateExpiry.Of(ca, isCa: true), false,
-            "add its successor with `etcdctl cluster secret trust`, and withdraw it with `etcdctl cluster secret distrust`"));
+    private IEnumerable<UsedCertificate> DescribeExternalCas()
+    {
+        X509Certificate2Collection ofSecret = (own as RenewingCertificate)?.Issuer.External ?? [];
+        UsedCertificate Describe(X509Certificate2 ca, string file, string remedy) =>
+            new("external_ca", ca.Subject, file, CertificateExpiry.Of(ca, isCa: true), IsEssential: false, remedy);
+
+        return ExternalCaInspector.WithoutSucceeded(ofSecret.Concat(ExternalCas?.Read() ?? [])).Select(ca => ofSecret.Contains(ca)
+            ? Describe(ca, caFile, "add its successor with `etcdctl cluster secret trust`, and once that issues all "
+                + "certificates, withdraw this one with `etcdctl cluster secret distrust`")
+            : Describe(ca, "--external-ca-file",
+                "add its successor to the file, and once that issues all certificates, remove this one"));
+    }
 
     /// <summary>
     /// Returns the trusted CAs that are actually in use. A bundle may have a hundred CAs, of which some have always expired, and

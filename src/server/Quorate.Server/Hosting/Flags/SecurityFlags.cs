@@ -29,7 +29,7 @@ internal sealed class SecurityFlags(FlagReader flags)
 
     public Flag<bool> ClientCertAuth { get; } = flags.Boolean("client-cert-auth", "false",
         "Require a valid TLS certificate from each client of an https URL. With authentication enabled, the certificate's "
-        + "common name, or else its URI, is the user of calls that have no token.",
+        + "common name is the user of gRPC calls that have no token.",
         key: ClientSection + "client-cert-auth");
 
     public Flag<string> ClientCrlFile { get; } = flags.Text("client-crl-file", "",
@@ -50,6 +50,12 @@ internal sealed class SecurityFlags(FlagReader flags)
         "Path of the CA certificates that verify client certificates. If set, clients of https URLs must present a "
         + "certificate.",
         key: ClientSection + "trusted-ca-file");
+
+    public Flag<string> ExternalCaFile { get; } = flags.OnlyInQuorate.Text("external-ca-file", "",
+        "Path of external CAs, such as a company's, whose certificates log clients in as users other than root: by common name "
+        + "or URI, also in JSON. Their calls are refused while authentication is disabled. If set, clients of https URLs must "
+        + "present a certificate. Only Quorate has this flag.",
+        key: ClientSection + "external-ca-file");
 
     public Flag<bool> AutoTls { get; } = flags.Boolean("auto-tls", "false",
         "Generate a self-signed certificate for client connections, unless --cert-file is set.",
@@ -131,7 +137,9 @@ internal sealed class SecurityFlags(FlagReader flags)
         "Comma-separated host names that are accepted in the Host header of HTTP requests without TLS; '*' allows all. It "
         + "does not apply to gRPC, or to the peer and metrics URLs.");
 
-    public bool DemandsClientCertificate => ClientCertAuth.Value || TrustedCaFile.Value.Length > 0 || Secret.IsUsed;
+    public bool MayHaveExternalCas => ExternalCaFile.Value.Length > 0 || Secret.IsUsed;
+
+    public bool DemandsClientCertificate => ClientCertAuth.Value || TrustedCaFile.Value.Length > 0 || MayHaveExternalCas;
 
     public bool DemandsPeerCertificate => PeerClientCertAuth.Value || PeerTrustedCaFile.Value.Length > 0 || Secret.IsUsed;
 }

@@ -37,7 +37,7 @@ internal sealed class InterimListeners(EtcdOptions options, HttpListeners listen
 
     private EtcdUrl[] Bound => [.. _clientUrls.Except(_unbound), .. _standIns];
 
-    private TlsAcceptor Gate => field ??= new(tls, "client", checksAddress: false, log) { RefusesHttp2 = true };
+    private TlsAcceptor Gate => field ??= new(tls, TlsPort.Client, checksAddress: false, log) { RefusesHttp2 = true };
 
     /// <summary>Answers on the client and metrics ports for a member that waits for its cluster or its data.</summary>
     /// <param name="joiner">Null if the member waits to bootstrap its cluster.</param>

@@ -1,8 +1,8 @@
 using System.Globalization;
 using Microsoft.AspNetCore.Http;
+using Quorate.Http.Callers;
 using Quorate.Http.Tls;
 using Quorate.Protocol;
-using Quorate.Protocol.Transport.Tls;
 using Quorate.Replication.Joining;
 using Quorate.Server.Api.Endpoints;
 
@@ -106,10 +106,15 @@ internal sealed record InterimResponder(string Name, TlsFiles Tls)
             return (StatusCodes.Status400BadRequest, "expected GET, or POST with the parameters run and size");
         }
 
-        if (Tls.Issued is not null && request.HttpContext.Connection.ClientCertificate is { } certificate
-            && CertifiedName.Of(certificate).Text != "root")
+        CallerStanding? caller = VerifiedCaller.Of(request.HttpContext.Features)?.Standing;
+        if (Tls.Issued is not null && caller is { Name.Text: not "root" })
         {
             return (StatusCodes.Status400BadRequest, "only root may initialize this cluster: use --cluster-secret");
+        }
+
+        if (caller is { IsOnlyExternal: true })
+        {
+            return (StatusCodes.Status400BadRequest, "a certificate of an external CA cannot initialize a cluster");
         }
 
         try

@@ -1,4 +1,5 @@
 using System.Security.Authentication;
+using System.Security.Cryptography.X509Certificates;
 using Quorate.Client.Connections;
 using Quorate.Diagnostics.Logging;
 using Quorate.Http.Tls;
@@ -24,11 +25,13 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
 
     private readonly SecurityFlags _flags = options.Security;
     private readonly ReloadingFile<ClusterSecret>? _secret = OpenSecret(options.Security.Secret, log);
+    private readonly ReloadingFile<X509Certificate2Collection>? _external = OpenExternalCas(options.Security.ExternalCaFile);
 
-    public TlsFiles Peers => field ??= _secret is null ? ForPeers() : FromSecret(secret => secret.Peers, _flags.PeerCrlFile);
+    public TlsFiles Peers =>
+        field ??= _secret is null ? ForPeers() : FromSecret(secret => secret.Peers, _flags.PeerCrlFile, external: null);
 
     public TlsFiles Clients =>
-        field ??= _secret is null ? ForClients() : FromSecret(secret => secret.Clients, _flags.ClientCrlFile);
+        field ??= _secret is null ? ForClients() : FromSecret(secret => secret.Clients, _flags.ClientCrlFile, _external);
 
     /// <summary>The settings with which this member calls the client ports of others.</summary>
     public FileTlsOptions Join => field ??= _secret is null ? JoinFiles.ReadTls()!
@@ -63,8 +66,13 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
     /// <summary>
     /// Starts to monitor the certificates that the member uses, and its cluster secret if it has one, until it stops.
     /// </summary>
-    public void Watch(Member member) => new CertificateMonitor(member, [.. ListUses(member)], _secret is null ? null
-        : new ClusterSecretMonitor(member, _flags.Secret, _secret, Peers.Callers!, Clients.Callers!, log)).Start();
+    public void Watch(Member member)
+    {
+        member.Findings.Report("missing CAs", MissingCaCheck.FindConcerns(options, member.Id));
+        ClusterSecretMonitor? secret = _secret is null ? null
+            : new ClusterSecretMonitor(member, _flags.Secret, _secret, Peers.Callers!, Clients.Callers!, log);
+        new CertificateMonitor(member, [.. ListUses(member)], new CallerMonitor(member, Peers, Clients, log), secret).Start();
+    }
 
     /// <summary>
     /// Whether any connection could ever be verified against the CAs of the operating system. Even a member without TLS may be
@@ -111,6 +119,18 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
         }
     }
 
+    private static ReloadingFile<X509Certificate2Collection>? OpenExternalCas(Flag<string> file)
+    {
+        try
+        {
+            return file.Value.Length == 0 ? null : new(file.Value, (content, _) => PemFile.AllAuthorities(file.Value, content));
+        }
+        catch (IOException error)
+        {
+            throw new StartException($"failed to read --{file.Name}", ("error", error.Message));
+        }
+    }
+
     private IEnumerable<TlsCertificateInspector> ListUses(Member member)
     {
         // Members that verify the certificates of their peers usually have peers that do so too.
@@ -142,7 +162,8 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
         }
     }
 
-    private TlsFiles FromSecret(Func<ClusterSecret, CertificateAuthority> select, Flag<string> crlFile)
+    private TlsFiles FromSecret(Func<ClusterSecret, CertificateAuthority> select, Flag<string> crlFile,
+        ReloadingFile<X509Certificate2Collection>? external)
     {
         (string path, TimeSpan lifetime) = (_flags.Secret.File.Value, _flags.Secret.CertLifetime.Value);
         return new TlsFiles
@@ -154,6 +175,7 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
             CertFile = path,
             KeyFile = path,
             TrustedCaFile = path,
+            ExternalCas = external,
             ClientCertAuth = true,
             CrlFile = crlFile.Value,
             CipherSuites = _flags.CipherSuites.Value,
@@ -178,6 +200,8 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
             ClientCertFile = _flags.ClientCertFile.Value,
             ClientKeyFile = _flags.ClientKeyFile.Value,
             TrustedCaFile = _flags.TrustedCaFile.Value,
+            ExternalCas = _external,
+            Callers = _external is null ? null : new CallerCertificateRegistry(s_callerMemory, TimeProvider.System),
             ClientCertAuth = _flags.ClientCertAuth.Value,
             CrlFile = _flags.ClientCrlFile.Value,
             AllowedNames = _flags.ClientCertAllowedCn.Value,

@@ -102,6 +102,7 @@ internal static class ComponentOptionsFactory
             options.Features.WatchProgressNotifyInterval.PositiveOrFallback.AtLeast(FeatureFlags.MinWatchProgressInterval),
         ClientCertAuth = options.Security.ClientCertAuth.Value || options.Security.Secret.IsUsed,
         RequiresKnownUser = options.Security.Secret.IsUsed,
+        MayHaveExternalCas = options.Security.MayHaveExternalCas,
         EnableGateway = options.Member.EnableGrpcGateway.Value,
         CorsOrigins = options.Security.Cors.Value,
         HostWhitelist = options.Security.HostWhitelist.Value,

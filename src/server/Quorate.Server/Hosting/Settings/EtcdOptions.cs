@@ -48,6 +48,9 @@ internal sealed class EtcdOptions
     /// </summary>
     public bool IsFromFile { get; init; }
 
+    /// <inheritdoc cref="IgnoredAccessVariables.FindCas"/>
+    public IReadOnlyList<string> IgnoredCaVariables { get; init; } = [];
+
     public FeatureGates Gates { get; }
 
     public Version CompatVersion { get; }
@@ -170,7 +173,9 @@ internal sealed class EtcdOptions
                 Notes = [.. configured.Notes, .. file.Notes],
                 IsFromFile = true,
                 Places = file.Places,
+                IgnoredCaVariables = IgnoredAccessVariables.FindCas(environment),
             };
+            options.RefuseMisspeltSecret(environment);
             options.RefuseLostRestrictions(configured, environment, path);
             options.RefuseLostData(flagsOnly.Member.DataDir, environment, path);
             return options.CheckV2Stage(isFlag: false);
@@ -183,7 +188,13 @@ internal sealed class EtcdOptions
             throw new OptionsException($"the value of {garbled} {GarbledText.Complaint}");
         }
 
-        return new EtcdOptions(configured.Values) { Notes = configured.Notes }
+        var combined = new EtcdOptions(configured.Values)
+        {
+            Notes = configured.Notes,
+            IgnoredCaVariables = IgnoredAccessVariables.FindCas(environment),
+        };
+        combined.RefuseMisspeltSecret(environment);
+        return combined
             .CheckV2Stage(isFlag: flagsOnly.Clustering.V2Deprecation.IsSet)
             .CheckSecret(environment.ContainsKey(secret.Definition.Variable),
                 $"{(secret.IsSet ? $"--{secret.Name}" : secret.Definition.Variable)} is empty; give it the path of the file");
@@ -218,7 +229,13 @@ internal sealed class EtcdOptions
             values[flag.Name] = value;
         }
 
-        return new EtcdOptions(values) { Notes = Notes, IsFromFile = IsFromFile, Places = Places };
+        return new EtcdOptions(values)
+        {
+            Notes = Notes,
+            IsFromFile = IsFromFile,
+            Places = Places,
+            IgnoredCaVariables = IgnoredCaVariables,
+        };
     }
 
     /// <summary>Returns the IP address of a URL; null for a host name, a loopback address or the unspecified address.</summary>
@@ -255,6 +272,17 @@ internal sealed class EtcdOptions
                 throw new OptionsException($"{(isFlag ? $"--{name}" : variable)} would be ignored beside --config-file, although "
                     + $"it restricts access; set {restriction.Place} of {path}, or remove it");
             }
+        }
+    }
+
+    private void RefuseMisspeltSecret(IReadOnlyDictionary<string, string> environment)
+    {
+        if (!Security.Secret.IsUsed && IgnoredAccessVariables.FindMisspeltSecret(environment) is { } variable)
+        {
+            FlagDefinition secret = Security.Secret.File.Definition;
+            string remedy = IsFromFile ? $"set {secret.Name} in the configuration file" : $"rename it to {secret.Variable}";
+            throw new OptionsException($"{variable} would be ignored, and the member would start without a cluster secret; "
+                + $"{remedy}, or remove the variable");
         }
     }
 

@@ -1,0 +1,19 @@
+using Quorate.Protocol.Transport.Tls;
+
+namespace Quorate.Http.Callers;
+
+/// <summary>What a client's certificate counts for. That depends on the CAs that have verified it.</summary>
+internal sealed record CallerStanding(CertifiedName Name)
+{
+    /// <summary>
+    /// Whether the certificate is neither from an external CA nor from a cluster secret. As in etcd, only its common name counts
+    /// then, only over gRPC, and it is checked only in the handshake.
+    /// </summary>
+    public bool FollowsEtcd { get; init; }
+
+    /// <summary>Whether an external CA vouches for the caller. None can do so for root, or for a holder of the secret.</summary>
+    public bool IsExternal { get; init; }
+
+    /// <summary>Whether no other CA does, so that the caller has no rights but those of a user.</summary>
+    public bool IsOnlyExternal { get; init; }
+}

@@ -1,0 +1,130 @@
+using System.Net;
+using Google.Protobuf;
+using Grpc.Core;
+using Grpc.Net.Client;
+using Quorate.Client;
+using Quorate.Protocol;
+
+namespace Quorate.Server.Tests.Security;
+
+/// <summary>
+/// A member with etcd's TLS flags, whose own CA is a trusted one, and a company's CA. Its clients are bare gRPC, which neither
+/// retries nor resumes.
+/// </summary>
+internal sealed class ExternalCaMember : IAsyncDisposable
+{
+    private readonly List<IDisposable> _clients = [];
+    private readonly Place _place = Place.Find();
+    private readonly TestAuthority _own;
+
+    public ExternalCaMember()
+    {
+        _own = new TestAuthority(Folder);
+        _own.Sign("server", IPAddress.Parse($"{_place.Address}")).Dispose();
+        _own.Sign("root").Dispose();
+        Company = new ExternalIssuer(Folder);
+        Root = Connect(new ExternalIssuer.Files($"{Folder}/root.crt", $"{Folder}/root.key", default));
+    }
+
+    public string Folder { get; } = Directory.CreateTempSubdirectory("quorate-external").FullName;
+
+    public ExternalIssuer Company { get; }
+
+    public GrpcChannel Root { get; }
+
+    public RunningServer Server { get; private set; } = null!;
+
+    public string Url => $"https://{_place.Address}:{_place.ClientPort}";
+
+    public string ExternalFile => $"{Folder}/external.crt";
+
+    public string TrustedFile => $"{Folder}/trusted.crt";
+
+    private Protocol.Auth.AuthClient Auth => new(Root);
+
+    public static Task PutAsync(GrpcChannel caller, string key, int bytes = 0) => new KV.KVClient(caller)
+        .PutAsync(new() { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFrom(new byte[bytes]) }).ResponseAsync;
+
+    public static Task<RangeResponse> GetAsync(GrpcChannel caller, string key) => new KV.KVClient(caller)
+        .RangeAsync(new() { Key = ByteString.CopyFromUtf8(key), Serializable = true }).ResponseAsync;
+
+    /// <summary>Returns the responses of a watch that the member has confirmed.</summary>
+    public static async Task<IAsyncStreamReader<WatchResponse>> WatchAsync(GrpcChannel caller, string key)
+    {
+        AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = new Watch.WatchClient(caller).Watch();
+        await call.RequestStream.WriteAsync(new() { CreateRequest = new() { Key = ByteString.CopyFromUtf8(key) } });
+        Assert.True(await call.ResponseStream.MoveNext() && !call.ResponseStream.Current.Canceled);
+        return call.ResponseStream;
+    }
+
+    /// <param name="isExternal">Whether the company's CA is in --external-ca-file.</param>
+    /// <param name="isTrusted">Whether it is in --trusted-ca-file.</param>
+    public async Task StartAsync(bool isExternal = true, bool isTrusted = false)
+    {
+        File.Copy(Company.CaFile, ExternalFile);
+        await File.WriteAllLinesAsync(TrustedFile,
+            [File.ReadAllText(_own.CaFile), isTrusted ? File.ReadAllText(Company.CaFile) : ""]);
+        Server = await RunningServer.StartAsync(Folder, _place, $"--cert-file={Folder}/server.crt",
+            $"--key-file={Folder}/server.key", "--peer-auto-tls", "--client-cert-auth", $"--trusted-ca-file={TrustedFile}",
+            $"--external-ca-file={(isExternal ? ExternalFile : "")}");
+    }
+
+    /// <summary>Adds users who may each use the key of their own name, and enables authentication.</summary>
+    public async Task EnableAuthAsync(params string[] users)
+    {
+        foreach (string name in users.Append("root"))
+        {
+            await Auth.UserAddAsync(new() { Name = name, Options = new() { NoPassword = true } });
+            await Auth.RoleAddAsync(new() { Name = name });
+            await Auth.UserGrantRoleAsync(new() { User = name, Role = name });
+            await Auth.RoleGrantPermissionAsync(new()
+            {
+                Name = name,
+                Perm = new()
+                {
+                    Key = ByteString.CopyFromUtf8(name),
+                    PermType = Protocol.Authentication.Permission.Types.Type.Readwrite,
+                },
+            });
+        }
+
+        await Auth.AuthEnableAsync(new());
+    }
+
+    public Task DisableAuthAsync() => Auth.AuthDisableAsync(new()).ResponseAsync;
+
+    public Task MakeAdministratorAsync(string user) =>
+        Auth.UserGrantRoleAsync(new() { User = user, Role = "root" }).ResponseAsync;
+
+    public GrpcChannel Connect(ExternalIssuer.Files files) =>
+        Keep(GrpcChannel.ForAddress(Url, new GrpcChannelOptions { HttpHandler = HandlerOf(files), DisposeHttpClient = true }));
+
+    /// <summary>Posts JSON, and returns the status and the body of the response.</summary>
+    public async Task<string> PostAsync(ExternalIssuer.Files files, string path, string body, Version? version = null)
+    {
+        using var http = new HttpClient(HandlerOf(files)) { DefaultRequestVersion = version ?? HttpVersion.Version11 };
+        using HttpResponseMessage response = await http.PostAsync(Url + path, new StringContent(body));
+        return $"{(int)response.StatusCode} {await response.Content.ReadAsStringAsync()}";
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        _clients.ForEach(client => client.Dispose());
+        if (Server is not null)
+        {
+            await Server.DisposeAsync();
+        }
+
+        _own.Dispose();
+        Directory.Delete(Folder, recursive: true);
+    }
+
+    private SocketsHttpHandler HandlerOf(ExternalIssuer.Files files) =>
+        new() { SslOptions = EtcdTls.FromFiles(_own.CaFile, files.Cert, files.Key) };
+
+    private GrpcChannel Keep(GrpcChannel channel)
+    {
+        _clients.Add(channel);
+        return channel;
+    }
+}

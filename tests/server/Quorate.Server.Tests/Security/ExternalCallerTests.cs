@@ -1,0 +1,164 @@
+using System.Net;
+using Grpc.Core;
+using Grpc.Net.Client;
+using Quorate.Protocol;
+using Quorate.Server.Hosting;
+using static Quorate.Server.Tests.Security.ExternalCaMember;
+
+namespace Quorate.Server.Tests.Security;
+
+/// <summary>The rights of a company's certificates, by the files in which their CA is.</summary>
+[LinuxOnly]
+public sealed class ExternalCallerTests : IAsyncDisposable
+{
+    private const string Pod = "spiffe://corp/ns/pay/sa/api";
+    private const string Remedy = "etcdctl auth enable";
+    private const string ReadAnn = """{"key":"YW5u"}""";
+
+    private readonly ExternalCaMember _member = new();
+
+    public ValueTask DisposeAsync() => _member.DisposeAsync();
+
+    [Fact]
+    public async Task While_authentication_is_off_an_external_caller_is_refused_on_every_route()
+    {
+        await _member.StartAsync();
+        ExternalIssuer.Files files = _member.Company.Issue("ann", "CN=ann");
+        GrpcChannel ann = _member.Connect(files);
+
+        await AssertFailsAsync(GetAsync(ann, "ann"), Remedy);
+        await AssertFailsAsync(PutAsync(ann, "ann"), Remedy);
+        await AssertFailsAsync(new Protocol.Auth.AuthClient(ann).RoleAddAsync(new() { Name = "a" }).ResponseAsync, Remedy);
+        await AssertFailsAsync(new Watch.WatchClient(ann).Watch().ResponseStream.MoveNext(), Remedy);
+        await AssertFailsAsync(new Maintenance.MaintenanceClient(ann).Snapshot(new()).ResponseStream.MoveNext(), Remedy);
+        foreach (string path in (string[])["/v3/kv/range", "/v3/lease/leases", "/quorate/console/sizes", "/quorate/load"])
+        {
+            Assert.Matches($"^403 .*{Remedy}", await _member.PostAsync(files, path, ReadAnn));
+        }
+
+        await _member.Server.ConcernAsync(ConcernKind.Other, "The callers of external CAs are refused");
+        await _member.EnableAuthAsync("ann");
+        await PutAsync(ann, "ann");
+        await Eventually.HoldsAsync(() => _member.Server.Member.Verdict.Concerns.Count == 0);
+    }
+
+    [Fact]
+    public async Task Disabling_authentication_ends_the_streams_of_external_callers_and_lets_no_write_slip_through()
+    {
+        await _member.StartAsync();
+        await _member.EnableAuthAsync("ann");
+        GrpcChannel ann = _member.Connect(_member.Company.Issue("ann", "CN=ann"));
+        IAsyncStreamReader<WatchResponse> external = await WatchAsync(ann, "ann"), own = await WatchAsync(_member.Root, "ann");
+        Task[] writers = [.. Enumerable.Range(0, 32).Select(async _ =>
+        {
+            Exception? error;
+            do
+            {
+                error = await Record.ExceptionAsync(() => PutAsync(ann, "other"));
+            }
+            while (error is RpcException { Status.Detail: "etcdserver: permission denied" });
+        })];
+        await _member.Server.Log.LineAsync("denied a call with a certificate");
+
+        await _member.DisableAuthAsync();
+
+        await Task.WhenAll(writers);
+        Assert.Empty((await GetAsync(_member.Root, "other")).Kvs);
+        await AssertFailsAsync(external.MoveNext(), Remedy);
+        await PutAsync(_member.Root, "ann");
+        Assert.True(await own.MoveNext());
+    }
+
+    [Fact]
+    public async Task A_CA_in_both_files_keeps_full_access_until_it_leaves_the_trusted_one()
+    {
+        await _member.StartAsync(isTrusted: true);
+        await PutAsync(_member.Connect(_member.Company.Issue("admin", "CN=root")), "a");
+        GrpcChannel ann = _member.Connect(_member.Company.Issue("ann", "CN=ann"));
+        IAsyncStreamReader<WatchResponse> watch = await WatchAsync(ann, "a");
+
+        File.Copy($"{_member.Folder}/authority.crt", _member.TrustedFile, overwrite: true);
+
+        await Assert.ThrowsAsync<RpcException>(() => watch.MoveNext());
+        await AssertFailsAsync(GetAsync(_member.Connect(_member.Company.Issue("ann", "CN=ann")), "a"), Remedy);
+    }
+
+    [Fact]
+    public async Task Without_a_secret_an_external_caller_needs_a_user_and_cannot_be_root()
+    {
+        await _member.StartAsync();
+        await _member.EnableAuthAsync();
+        var leases = new Lease.LeaseClient(_member.Connect(_member.Company.Issue("bob", "CN=bob")));
+
+        await AssertFailsAsync(leases.LeaseGrantAsync(new() { TTL = 60 }).ResponseAsync, "permission denied");
+        await _member.Server.AssertRejectsAsync(_member.Server.At.ClientPort, "bad certificate", "cannot certify the user root",
+            _member.Company.Issue("admin", "CN=root").Load());
+    }
+
+    [Fact]
+    public async Task The_file_is_read_again_and_a_withdrawn_CA_loses_its_connections()
+    {
+        await _member.StartAsync();
+        await _member.EnableAuthAsync("ann");
+        var successor = new ExternalIssuer(_member.Folder, "successor");
+        IAsyncStreamReader<WatchResponse> watch = await WatchAsync(_member.Connect(_member.Company.Issue("a", "CN=ann")), "ann");
+
+        await File.WriteAllTextAsync(_member.ExternalFile, File.ReadAllText(successor.CaFile)[..^40]);
+        await _member.Server.ConcernAsync(ConcernKind.TlsFileInvalid, "still trusts all earlier CAs");
+        await PutAsync(_member.Connect(_member.Company.Issue("b", "CN=ann")), "ann");
+        Assert.True(await watch.MoveNext());
+
+        File.Copy(successor.CaFile, _member.ExternalFile, overwrite: true);
+        await Assert.ThrowsAsync<RpcException>(() => watch.MoveNext());
+        await PutAsync(_member.Connect(successor.Issue("c", "CN=ann")), "ann");
+    }
+
+    [Fact]
+    public async Task A_file_of_which_a_CA_would_be_lost_prevents_the_start()
+    {
+        string ca = File.ReadAllText(_member.Company.CaFile);
+        await File.WriteAllTextAsync(_member.Company.CaFile, $"{ca}\n{ca[1..]}");
+
+        Assert.Contains("--external-ca-file", (await Assert.ThrowsAsync<StartException>(() => _member.StartAsync())).Message);
+    }
+
+    [Fact]
+    public async Task A_SPIFFE_ID_is_the_only_name_of_its_certificate_and_a_denial_logs_it()
+    {
+        await _member.StartAsync();
+        await _member.EnableAuthAsync("deploy", Pod);
+
+        await PutAsync(_member.Connect(_member.Company.Issue("api", $"CN=api|{Pod}")), Pod);
+        await Assert.ThrowsAsync<RpcException>(
+            () => PutAsync(_member.Connect(_member.Company.Issue("blog", "CN=deploy|spiffe://corp/blog")), "deploy"));
+        await _member.Server.Log.LineAsync("denied a call with a certificate", "\"name\":\"spiffe://corp/blog\"");
+    }
+
+    [Fact]
+    public async Task A_request_in_HTTP_1_0_counts_as_relayed()
+    {
+        await _member.StartAsync();
+        await _member.EnableAuthAsync("ann");
+        ExternalIssuer.Files ann = _member.Company.Issue("ann", "CN=ann");
+
+        Assert.StartsWith("200 ", await _member.PostAsync(ann, "/v3/kv/range", ReadAnn));
+        Assert.StartsWith("200 ", await _member.PostAsync(ann, "/v3/kv/range", ReadAnn, HttpVersion.Version20));
+        Assert.Matches("^400 .*in HTTP/1.0", await _member.PostAsync(ann, "/v3/kv/range", ReadAnn, HttpVersion.Version10));
+    }
+
+    [Fact]
+    public async Task A_login_that_needs_an_external_CA_names_the_flag()
+    {
+        await _member.StartAsync(isExternal: false, isTrusted: true);
+        await _member.EnableAuthAsync("ann", Pod);
+
+        await AssertFailsAsync(PutAsync(_member.Connect(_member.Company.Issue("pod", Pod)), Pod), "user name is empty");
+        await _member.Server.Log.LineAsync(Pod, "--external-ca-file");
+        Assert.Matches("^400 .*--external-ca-file",
+            await _member.PostAsync(_member.Company.Issue("ann", "CN=ann"), "/v3/kv/range", ReadAnn));
+        await _member.Server.Log.LineAsync("\"name\":\"ann\"", "--external-ca-file");
+    }
+
+    private static async Task AssertFailsAsync(Task call, string text) =>
+        Assert.Contains(text, (await Assert.ThrowsAsync<RpcException>(() => call)).Status.Detail);
+}
