@@ -4,6 +4,7 @@ using Quorate.Replication.Health;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
+using Quorate.Replication.Restarting;
 using Quorate.Replication.Running;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Bolt;
@@ -38,6 +39,9 @@ internal sealed class VirtualMember(VirtualCluster cluster, string name, int num
     public Member? Member { get; private set; }
 
     public Member Running => Member ?? throw new InvalidOperationException($"{name} does not run");
+
+    /// <summary>Whether its peer port responds. A machine that has neither stopped nor crashed may be waiting to join.</summary>
+    public bool Listens { get => field || Member is not null; set; } = true;
 
     public bool IsConnected
     {
@@ -124,7 +128,7 @@ internal sealed class VirtualMember(VirtualCluster cluster, string name, int num
     public void Start(bool joins = false)
     {
         _peers.Clear();
-        Task<Member> start = Member.StartAsync(Options(joins), this, CancellationToken.None);
+        Task<Member> start = new MemberStart(Options(joins), this).RunAsync(CancellationToken.None);
         Member = cluster.Wait(start);
     }
 
@@ -140,7 +144,7 @@ internal sealed class VirtualMember(VirtualCluster cluster, string name, int num
     public void Stop()
     {
         cluster.Wait(Running.StopAsync());
-        Member = null;
+        (Member, Listens) = (null, false);
     }
 
     /// <summary>Drops the reference to a member that has stopped by itself or failed to start.</summary>
@@ -150,7 +154,7 @@ internal sealed class VirtualMember(VirtualCluster cluster, string name, int num
     public void Crash(CrashLoss loss = CrashLoss.All)
     {
         Running.Crash();
-        Member = null;
+        (Member, Listens) = (null, false);
         Disk.Crash(loss);
     }
 
@@ -209,7 +213,8 @@ internal sealed class VirtualMember(VirtualCluster cluster, string name, int num
     public bool HonoursProposalTerms(ulong id) => cluster.Find(id) is not { ImitatesGo: true };
 
     public Task<string?> ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
-        Task.FromResult(cluster.Machines.Exists(machine => peerUrls.Contains(machine.PeerUrl)) ? null : "connection refused");
+        Task.FromResult(cluster.Machines.Exists(machine => peerUrls.Contains(machine.PeerUrl) && machine.Listens) ? null
+            : "connection refused");
 
     public bool Knows(ulong id) => _peers.ContainsKey(id);
 

@@ -1,6 +1,7 @@
 using Quorate.Backup;
 using Quorate.CommandLine;
 using Quorate.Etcdutl.Commands;
+using Quorate.Server.Replication;
 using Quorate.Storage;
 using Quorate.Tools;
 using Quorate.Tools.Du;
@@ -126,6 +127,11 @@ internal static class UtlProgram
         {
             Console.Error.WriteLine($"Error: {error.Message}");
             return error.IsInvalidArgument ? ExitCodes.BadArguments : ExitCodes.Error;
+        }
+        catch (BootstrapException error)
+        {
+            Console.Error.WriteLine($"Error: {error.Explanation}");
+            return ExitCodes.Error;
         }
         catch (Exception error) when (error is StorageException or IOException or UnauthorizedAccessException or EtcdException
             or FormatException)

@@ -51,19 +51,6 @@ internal sealed record MemberOptions
     /// </summary>
     internal bool FencesSiblings { get; init; }
 
-    /// <summary>
-    /// For a first start with --join, the cluster that already lists this member, as a learner or as the second of two voters. It
-    /// is null for a restart, and for the member that founds a cluster.
-    /// </summary>
-    internal RemoteCluster? Enrolled { get; init; }
-
-    /// <summary>
-    /// Whether the member serves clients only after it has checked the hosts of --join for a competing cluster once more. That is
-    /// required if no other voter was serving at its start. If this is false, it serves as soon as it has published its name and
-    /// client URLs.
-    /// </summary>
-    internal bool AwaitsAdmission { get; init; }
-
     /// <summary>Null if the member has no sockets.</summary>
     internal IClientPorts? ClientPorts { get; init; }
 
@@ -84,16 +71,8 @@ internal sealed record MemberOptions
     /// <summary>Whether the member runs inside an application, which would not start it again as a spare.</summary>
     internal bool IsEmbedded { get; init; }
 
-    /// <summary>Ends a start that waits for a database which somebody else has locked.</summary>
-    internal CancellationToken StartCancellation { get; init; }
-
+    /// <summary>Whether the process has --force-new-cluster. <c>StartRules</c> decides whether a start obeys it.</summary>
     public bool ForceNewCluster { get; init; }
-
-    /// <summary>Whether the process has --force-new-cluster, even if this start is <see cref="WithoutForcing"/>.</summary>
-    internal bool HasForceFlag { get => field || ForceNewCluster; private init; }
-
-    /// <summary>Whether the data is opened as for <see cref="ForceNewCluster"/>, but without changing log or lineage.</summary>
-    internal bool DefersForcing { get; init; }
 
     /// <summary>The etcd minor version that the member announces, and whose formats it writes.</summary>
     public Version CompatVersion { get; init; } = new(3, 7);
@@ -341,8 +320,6 @@ internal sealed record MemberOptions
     public Func<TimeSpan>? LogStepDuration { get; init; }
 
     internal MemberMarkerFiles Record => new(Files, DataDirectory);
-
-    internal MemberOptions WithoutForcing() => this with { HasForceFlag = HasForceFlag, ForceNewCluster = false };
 
     internal NumberFile NumberFileOf(string name) => new(Files, $"{DataDirectory}/member/{name}",
         error => Log?.Invoke(LogLevel.Warn, "failed to access a file", [("error", error.Message)]));

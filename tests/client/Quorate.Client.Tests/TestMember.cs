@@ -7,6 +7,7 @@ using Quorate.Http.Listening;
 using Quorate.Http.Tls;
 using Quorate.Protocol.Transport;
 using Quorate.Replication;
+using Quorate.Replication.Restarting;
 using Quorate.Replication.Running;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Calls;
@@ -51,7 +52,7 @@ public sealed class TestMember : IAsyncDisposable
             BcryptCost = 4,
         };
         var transport = new PeerTransport(new SocketsHttpHandler(), TimeProvider.System);
-        Member member = await Member.StartAsync(options, transport, CancellationToken.None);
+        Member member = await new MemberStart(options, transport).RunAsync(CancellationToken.None);
         await member.Ready.WaitAsync(TimeSpan.FromSeconds(60));
         options.Metrics.Attach(member);
         var api = new EtcdApi(new ServiceContext(member, new ApiOptions()), options.Metrics);

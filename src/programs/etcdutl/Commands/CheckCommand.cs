@@ -1,5 +1,6 @@
 using Quorate.Backup.Offline;
 using Quorate.CommandLine;
+using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
 
@@ -48,14 +49,19 @@ internal static class CheckCommand
         }
 
         string[] obstacles = [.. TargetVersionCheck.FindObstacles(report, current, target)];
-        string compatible = (current > s_newest ? s_newest : current).ToString(2);
-        Console.Out.WriteLine(report.HasOldKeys && !report.HasIgnoredOldKeys
-            ? $"Quorate refuses it, because it has data of the v2 API: {V2DataDetector.Remedy}."
-            : $"Quorate starts on it, with --compat-version {compatible} or later, and sees these members.");
+        Console.Out.WriteLine(report switch
+        {
+            { Decision: StartKind.RefuseV2Keys } =>
+                $"Quorate refuses it, because it has data of the v2 API: {V2DataDetector.Remedy}.",
+            { Refusal: { } refusal } => $"Quorate refuses it: {refusal.Explanation}.",
+            _ => $"Quorate starts on it, with --compat-version {current.ToString(2)} or later, and sees these members.",
+        });
         if (obstacles.Length == 0)
         {
             Console.Out.WriteLine($"etcd {target.ToString(2)} starts on it, and sees these members.");
-            return ExitCodes.Success;
+
+            // A flag of the member overrides the refusal of v2 data.
+            return report.Refusal is null || report.Decision == StartKind.RefuseV2Keys ? ExitCodes.Success : ExitCodes.Error;
         }
 
         Console.Out.WriteLine($"etcd {target.ToString(2)} must not be started on it:");

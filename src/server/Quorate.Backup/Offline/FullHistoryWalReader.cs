@@ -32,7 +32,8 @@ internal static class FullHistoryWalReader
         {
             using Backend empty =
                 Backend.Open(files, $"{scratch.FullName}/db", new BoltOptions { InitialMapSize = 0, UnsafeNoSync = true });
-            return DirectoryReport.Of(path, empty, default, contents, (null, IsComplete: true)) with { DatabaseLoss = loss };
+            DirectoryReport report = DirectoryReport.Of(path, wal, empty, default, contents, (null, IsComplete: true));
+            return report with { DatabaseLoss = loss };
         }
         finally
         {

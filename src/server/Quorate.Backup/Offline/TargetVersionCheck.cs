@@ -32,7 +32,7 @@ internal static class TargetVersionCheck
 
         if (target.Minor <= 6 && report.LostSnapshotFile is { } lost)
         {
-            yield return $"{DirectoryReport.DescribeLoss(lost)}: put it back, or run the member with Quorate until its log says "
+            yield return $"{StartRefusals.DescribeLoss(lost)}: put it back, or run the member with Quorate until its log says "
                 + "\"saved snapshot to disk\" (--snapshot-count=100 makes that soon)";
         }
 

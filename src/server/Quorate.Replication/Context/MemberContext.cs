@@ -3,6 +3,7 @@ using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
 using Quorate.Replication.Health;
+using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 using Quorate.Replication.Queues;
@@ -31,8 +32,16 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
 
     public DateTimeOffset Started { get; } = options.Time.GetUtcNow();
 
-    /// <summary>Whether the member started from an existing log.</summary>
-    public required bool IsRestart { get; init; }
+    public required StartKind StartKind { get; init; }
+
+    /// <summary>Whether the member started from an existing log, other than that of an interrupted first start.</summary>
+    public bool IsRestart => StartKind is StartKind.Restart or StartKind.Force;
+
+    /// <summary>
+    /// Whether the member serves clients only after it has checked the hosts of --join for a competing cluster once more, because
+    /// no other voter was serving at its start. Otherwise it serves as soon as it has published its name and client URLs.
+    /// </summary>
+    public bool AwaitsAdmission { get; init; }
 
     public MemberState State { get; } = new();
 

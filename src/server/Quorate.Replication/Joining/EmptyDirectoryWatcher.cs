@@ -1,6 +1,5 @@
 using Quorate.Replication.Starting;
 using Quorate.Storage.Files;
-using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Joining;
 
@@ -51,11 +50,10 @@ internal sealed class EmptyDirectoryWatcher
 
     private string SnapshotDirectory => $"{_dataDirectory}/member/snap";
 
-    /// <summary>Begins to watch a directory on this host; returns null if it already has a write-ahead log.</summary>
-    public static EmptyDirectoryWatcher? Find(string dataDirectory, string logDirectory) =>
-        WriteAheadLog.Exists(LocalFileSystem.Instance, logDirectory) ? null
-            : new(LocalFileSystem.Instance, dataDirectory, logDirectory, TimeProvider.System,
-                path => Posix.GetChangeTime(path) ?? DateTimeOffset.MaxValue);
+    /// <summary>Begins to watch a directory of the local file system.</summary>
+    public static EmptyDirectoryWatcher OnThisHost(string dataDirectory, string logDirectory) =>
+        new(LocalFileSystem.Instance, dataDirectory, logDirectory, TimeProvider.System,
+            path => Posix.GetChangeTime(path) ?? DateTimeOffset.MaxValue);
 
     /// <summary>
     /// If the directory has only the files that were there when watching began, runs a check that these hold no data. The check
@@ -107,7 +105,12 @@ internal sealed class EmptyDirectoryWatcher
         lock (_gate)
         {
             DateTimeOffset implied = _time.GetUtcNow() - _time.GetElapsedTime(_startTimestamp);
-            return _start = implied < _start ? implied : _start;
+            if (implied < _start)
+            {
+                _start = implied;
+            }
+
+            return _start;
         }
     }
 

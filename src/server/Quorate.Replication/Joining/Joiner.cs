@@ -6,24 +6,22 @@ using Quorate.Replication.Context;
 using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
-using Quorate.Replication.Running;
 using Quorate.Replication.Starting;
 using Quorate.Storage.Files;
-using Quorate.Storage.Wal;
 using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Replication.Joining;
 
 /// <summary>
-/// Starts a member that has --join: from its data if it has any, otherwise as a new learner, or as a founder at an operator's
-/// request. It uses no clock, disk or socket except through its arguments, so the simulator can run it. One instance serves one
-/// start of the member.
+/// Asks the hosts of --join for one start of a member: whether it may run on its data, or else which cluster it joins as a
+/// learner or founds at an operator's request. It uses no clock, disk or socket except through its arguments, so the simulator
+/// can run it.
 /// </summary>
 internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoinNetwork network, IPeerTransport transport)
 {
     private const string IsStarting = "is starting, or already has data";
 
-    private volatile MemberOptions _options = options with
+    private readonly MemberOptions _options = options with
     {
         JoinChecksum = Crc32C.Update(0, Encoding.UTF8.GetBytes(string.Join(',', settings.Urls))),
         InitialCluster = [],
@@ -48,71 +46,74 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
     public ulong SpentId { get; init; }
 
     /// <summary>
-    /// Once <see cref="StartAsync"/> has returned, this completes when the cluster lists the member with its current peer URLs
+    /// After <see cref="Follow"/>, this completes when the cluster lists the member with its current peer URLs
     /// and its intended role, or when the member has ended.
     /// </summary>
     public Task Settled { get; private set; } = Task.CompletedTask;
 
+    /// <summary>The member's settings, with those of --join in place of --initial-cluster.</summary>
+    public MemberOptions Options => _options;
+
+    /// <summary>Whether the directory had no log when the start began. One that has appeared since may be incomplete.</summary>
+    public bool BeganEmpty => settings.EmptyDirectoryWatcher is not null;
+
+    /// <inheritdoc cref="RivalClusterGuard.IsColdStart"/>
+    public bool IsColdStart => Guard.IsColdStart;
+
+    private RivalClusterGuard Guard => field ??= new RivalClusterGuard(settings, _options, network, transport);
+
     /// <summary>
-    /// Waits until the member has data or an id, and returns the options to open it with. Throws a
+    /// For a member without data, waits until a cluster lists it, or an operator asks it to found one. Throws a
     /// <see cref="BootstrapException"/> if waiting cannot help, and a <see cref="DataAppearedException"/> if the start must be
     /// repeated. Until the member has started, the peer port must answer no request.
     /// </summary>
-    /// <param name="mayForce">Whether --force-new-cluster applies to this start.</param>
-    public async Task<MemberOptions> PrepareAsync(bool mayForce, CancellationToken cancellation)
+    public async Task<JoinResult> WaitForClusterAsync(CancellationToken cancellation)
     {
-        _options = mayForce ? _options : _options.WithoutForcing();
-        SpareLearnerData.In(_options).FinishDiscarding();
-        if (settings.EmptyDirectoryWatcher is null && WriteAheadLog.Exists(_options.Files, _options.LogDirectory))
-        {
-            _obstacle = IsStarting;
-            await (_options.ForceNewCluster ? CheckForcingAsync(cancellation) : Task.CompletedTask).ConfigureAwait(false);
-            return _options;
-        }
-
         await AnswerProbesAsync(isSpare: false).ConfigureAwait(false);
         EmptyDirectoryWatcher directory = settings.EmptyDirectoryWatcher
             ?? new EmptyDirectoryWatcher(_options.Files, _options.DataDirectory, _options.LogDirectory, _options.Time);
-        directory.CheckLeftovers(new Bootstrap(_options, transport, _log).CheckEmpty);
+        directory.CheckLeftovers(new DatabaseOpener(_options, _log, cancellation).CheckEmpty);
         _directory = directory;
-        MemberOptions start = await WaitForIdAsync(cancellation).ConfigureAwait(false);
+        JoinResult start = await WaitForIdAsync(cancellation).ConfigureAwait(false);
         _directory = null;
-        RecordVersion(start.CompatVersion);
+        RecordVersion(start.Version);
         return start;
     }
 
     /// <summary>
-    /// Starts the member. If it has data, this first checks that no other cluster at the URLs of --join forbids that.
+    /// For a member with data, throws if another cluster or a running copy of the member forbids its start. Returns the etcd
+    /// version that it must behave like. The log is still unchanged, so a refused member can return to its cluster.
     /// </summary>
-    /// <param name="factory">Made from the result of <see cref="PrepareAsync"/>.</param>
-    public async Task<Member> StartAsync(MemberFactory factory, Action<Member>? identified, CancellationToken cancellation)
+    public async Task<Version> CheckHostsAsync(StoredState stored, bool forces, CancellationToken cancellation)
     {
-        var gate = new RivalClusterGuard(settings, _options, network, transport);
-        if (factory.Options is { Enrolled: null, InitialCluster: [] })
+        _obstacle = IsStarting;
+        HostState[] others = await Guard.CheckStartAsync(stored, forces, cancellation).ConfigureAwait(false);
+        Version version = await PrepareRestartAsync(stored.Id, stored.Applied, others, cancellation).ConfigureAwait(false);
+        if (stored.Applied.Members.GetValueOrDefault(stored.Id) is not { IsLearner: false })
         {
-            BootstrapResult data = await factory.OpenAsync(cancellation).ConfigureAwait(false);
-            HostState[] others = await gate.CheckStartAsync(data, data.Lineage.Current, cancellation).ConfigureAwait(false);
-            Version version = await PrepareRestartAsync(data.Id, data.Cluster.View, others, cancellation).ConfigureAwait(false);
-            factory.Options = factory.Options with { CompatVersion = version, AwaitsAdmission = gate.IsColdStart };
-            if (data.Cluster.View.Members.GetValueOrDefault(data.Id) is not { IsLearner: false })
-            {
-                // A learner may have much to copy, so probes and the service manager must not wait until it has caught up.
-                await AnswerProbesAsync(IsSpare(_options, data.Id)).ConfigureAwait(false);
-            }
+            // A learner may have much to copy, so probes and the service manager must not wait until it has caught up.
+            await AnswerProbesAsync(IsSpare(_options, stored.Id)).ConfigureAwait(false);
         }
 
-        Member member = await Member.StartAsync(factory, created =>
+        return version;
+    }
+
+    /// <summary>Must be called before the member starts.</summary>
+    public void Attach(Member member) => member.WhenReplaced(() => Guard.RememberRivalsAsync(member));
+
+    /// <summary>Begins what --join does for a member that has started.</summary>
+    public void Follow(Member member)
+    {
+        if (member.IsLearner)
         {
-            created.WhenReplaced(() => gate.RememberRivalsAsync(created));
-            identified?.Invoke(created);
-        }, cancellation).ConfigureAwait(false);
-        _obstacle = member.IsLearner ? "already has data, and serves clients once it has caught up" : _obstacle;
+            _obstacle = "already has data, and serves clients once it has caught up";
+        }
+
         Supervisor tasks = member.Options.Supervisor;
         Task admitted =
-            gate.IsColdStart ? tasks.RunAsync("admission", () => gate.AdmitAsync(member), member.Ending) : Task.CompletedTask;
+            IsColdStart ? tasks.RunAsync("admission", () => Guard.AdmitAsync(member), member.Ending) : Task.CompletedTask;
         Settled = new PostJoinReconciler(settings, member, network, transport, admitted).RunAsync();
-        tasks.Run("join-checks", new JoinHostMonitor(settings, member, network, transport, gate).RunAsync, member.Ending);
-        return member;
+        tasks.Run("join-checks", new JoinHostMonitor(settings, member, network, transport, Guard).RunAsync, member.Ending);
     }
 
     /// <summary>
@@ -164,28 +165,6 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
 
     private static string NewToken(Random random) => $"{random.NextInt64():x16}{random.NextInt64():x16}";
 
-    /// <summary>
-    /// Throws if the cluster that --force-new-cluster would make may not start. The log is unchanged then, so a member on which
-    /// the flag was forgotten returns to its cluster once it is removed.
-    /// </summary>
-    private async Task CheckForcingAsync(CancellationToken cancellation)
-    {
-        MemberOptions deferred = _options with { DefersForcing = true };
-        using var factory = new MemberFactory(deferred, transport);
-        BootstrapResult data = await factory.OpenAsync(cancellation).ConfigureAwait(false);
-        _options = data.IsRepaired ? _options.WithoutForcing() : _options;
-        if (!_options.ForceNewCluster || data.Cluster.View.Removed.Contains(data.Id))
-        {
-            // After a repair, the member does not force. Forcing refuses a log that removes it whatever the other hosts do, so
-            // advice about them would mislead.
-            return;
-        }
-
-        await new RivalClusterGuard(settings, deferred, network, transport)
-            .CheckStartAsync(data, Lineage.Recovered(data.Lineage.Current, _options.Random), cancellation)
-            .ConfigureAwait(false);
-    }
-
     private Task AnswerProbesAsync(bool isSpare) => settings.Ports?.WaitAsync(this, isSpare) ?? Task.CompletedTask;
 
     private void RecordVersion(Version version) =>
@@ -195,11 +174,11 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
 
     private string? FindCallers() => network.CalledIds.Count > 0 ? "is called by the members of a cluster" : null;
 
-    private async Task<MemberOptions> WaitForIdAsync(CancellationToken cancellation)
+    private async Task<JoinResult> WaitForIdAsync(CancellationToken cancellation)
     {
         var registration =
             new LearnerRegistration(settings, _options, network, transport, _finder, _directory!, _log) { SpentId = SpentId };
-        MemberOptions? start = null;
+        JoinResult? start = null;
         _log.Info("this member has no data; looking for its cluster", ("join", settings.Urls));
         SetState(obstacle: null, takesRequests: true);
         var loop = new JoinRetryLoop(_options, _log) { Stuck = wait => _stuck = wait };
@@ -213,11 +192,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         catch (DataAppearedException appeared)
         {
             SetState(IsStarting, takesRequests: false);
-            await loop.RunAsync(async () => await _directory!.IsCompleteOrGoneAsync(cancellation).ConfigureAwait(false) ? true
-                : throw JoinWaitException.ForOperator(appeared.Message,
-                    $"the files in {_options.DataDirectory} or {_options.LogDirectory} are unreadable, new or incomplete",
-                    "restart this member when its disks are mounted, any copy or restore has finished, and it owns the files"),
-                cancellation).ConfigureAwait(false);
+            await loop.RunAsync(() => CheckCompleteAsync(appeared, cancellation), cancellation).ConfigureAwait(false);
             throw;
         }
         finally
@@ -226,7 +201,20 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         }
     }
 
-    private async Task<MemberOptions?> StepAsync(LearnerRegistration registration, CancellationToken cancellation)
+    /// <summary>Returns true, which ends the wait, if the files that have appeared are complete or gone.</summary>
+    private async Task<bool> CheckCompleteAsync(DataAppearedException appeared, CancellationToken cancellation)
+    {
+        if (await _directory!.IsCompleteOrGoneAsync(cancellation).ConfigureAwait(false))
+        {
+            return true;
+        }
+
+        throw JoinWaitException.ForOperator(appeared.Message,
+            $"the files in {_options.DataDirectory} or {_options.LogDirectory} are unreadable, new or incomplete",
+            "restart this member when its disks are mounted, any copy or restore has finished, and it owns the files");
+    }
+
+    private async Task<JoinResult?> StepAsync(LearnerRegistration registration, CancellationToken cancellation)
     {
         _directory!.Check();
         await registration.IdleAsync(cancellation).ConfigureAwait(false);
@@ -261,8 +249,8 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         if (await TryFoundAsync(cancellation).ConfigureAwait(false))
         {
             // The ids of the member and the cluster are derived from the token, so a random token gives each founding new ids.
-            string token = NewToken(_options.Random);
-            return _options with { InitialCluster = [(_options.Name, _options.PeerUrls)], InitialClusterToken = token };
+            RemoteCluster founded = new InitialCluster([(_options.Name, _options.PeerUrls)]).ToCluster(NewToken(_options.Random));
+            return new JoinResult(founded, _options.CompatVersion, IsEnrolled: false);
         }
 
         string remedy = FindCallers() is null
@@ -286,15 +274,21 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
                 return false;
             }
 
-            (request, _request, _takesRequests, _obstacle) = (_request.Value, null, false, "is initializing a cluster");
+            request = _request.Value;
+            _request = null;
+            (_obstacle, _takesRequests) = ("is initializing a cluster", false);
         }
 
         try
         {
-            int voters = FindCallers() is { } obstacle ? throw FoundingCheck.NotYet($"{_options.Name} {obstacle}")
-                : await FoundingCheck.CheckAsync(Describe(), request.Size, network, transport, cancellation)
-                    .ConfigureAwait(false);
-            voters = settings.Voters > 0 ? Math.Min(voters, settings.Voters) : voters;
+            if (FindCallers() is { } obstacle)
+            {
+                throw FoundingCheck.NotYet($"{_options.Name} {obstacle}");
+            }
+
+            int hosts = await FoundingCheck.CheckAsync(Describe(), request.Size, network, transport, cancellation)
+                .ConfigureAwait(false);
+            int voters = settings.Voters > 0 ? Math.Min(hosts, settings.Voters) : hosts;
             _directory!.Check();
             _log.Info("initializing a new cluster, because all members of --join are empty", ("voters", voters));
             request.Voters.SetResult(voters);

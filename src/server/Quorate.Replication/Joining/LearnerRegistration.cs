@@ -59,12 +59,12 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     public Task IdleAsync(CancellationToken cancellation) => _candidacy?.IdleAsync(cancellation) ?? Task.CompletedTask;
 
     /// <summary>
-    /// Takes the next step towards an id, such as removing a former id or adding a learner. Returns the options for the first
+    /// Takes the next step towards an id, such as removing a former id or adding a learner. Returns the cluster for the first
     /// start once there is an id to take, and null if another step must follow. Throws a <see cref="JoinWaitException"/> if it
     /// has to wait.
     /// </summary>
     /// <param name="answers">The lists of all members that have responded, read without a quorum.</param>
-    public async Task<MemberOptions?> StepAsync(List<MemberListing> answers, CancellationToken cancellation)
+    public async Task<JoinResult?> StepAsync(List<MemberListing> answers, CancellationToken cancellation)
     {
         if (await TryCompletePairAsync(answers, cancellation).ConfigureAwait(false) is { } start)
         {
@@ -124,7 +124,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         }
 
         var data = SpareLearnerData.In(options);
-        if (data.HasAsideOf(start.Enrolled!.Lineage))
+        if (data.HasAsideOf(start.Cluster.Lineage))
         {
             // A majority of the voters has just responded, so the old data is not needed, and the disk may not hold both copies.
             data.DeleteAside();
@@ -143,15 +143,15 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         }
 
         log.Info("joining the cluster as a learner", cluster, ("local-member-id", own.HexId),
-            ("compat-version", start.CompatVersion.ToString(2)));
+            ("compat-version", start.Version.ToString(2)));
         return start;
     }
 
     /// <summary>
-    /// Throws if this member must not yet add, remove or take an id at its peer URLs. Returns the options with which it would
-    /// start.
+    /// Throws if this member must not yet add, remove or take an id at its peer URLs. Returns the cluster that it would
+    /// join.
     /// </summary>
-    private async Task<MemberOptions> CheckAsync(MemberListing listing, ClusterMember? own, CancellationToken cancellation)
+    private async Task<JoinResult> CheckAsync(MemberListing listing, ClusterMember? own, CancellationToken cancellation)
     {
         if (own is null && _claim.IsPausing)
         {
@@ -235,7 +235,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     /// to take even if an earlier process has voted with it: a majority of two voters is both of them, so the other one remembers
     /// every election and every committed entry.
     /// </summary>
-    private async Task<MemberOptions?> TryCompletePairAsync(List<MemberListing> answers, CancellationToken cancellation)
+    private async Task<JoinResult?> TryCompletePairAsync(List<MemberListing> answers, CancellationToken cancellation)
     {
         MemberListing listing = answers[0];
         if (settings.StaysLearner || answers.Exists(each => each.MemberId != listing.MemberId)
@@ -249,7 +249,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         List<(ClusterMember Voter, RemoteCluster Answer)> other = await finder.ConfirmAsync(
             listing with { Members = [.. listing.Members.Where(each => each.Id != own.Id)] }, each => each.Id != own.Id,
             cancellation).ConfigureAwait(false);
-        MemberOptions start = await PrepareAsync(listing, other, cancellation).ConfigureAwait(false);
+        JoinResult start = await PrepareAsync(listing, other, cancellation).ConfigureAwait(false);
         log.Info("joining the cluster as the second voter, which an operator has added", ("local-member-id", own.HexId));
         return start;
     }
@@ -278,10 +278,10 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     }
 
     /// <summary>
-    /// Makes the checks that precede any change of the membership, and returns the options for a first start. The data directory
+    /// Makes the checks that precede any change of the membership, and returns the cluster for a first start. The data directory
     /// is checked last, because data may appear in it while the other checks wait for the network.
     /// </summary>
-    private async Task<MemberOptions> PrepareAsync(MemberListing listing,
+    private async Task<JoinResult> PrepareAsync(MemberListing listing,
         List<(ClusterMember Voter, RemoteCluster Answer)> voters, CancellationToken cancellation)
     {
         RemoteCluster[] answers = [.. voters.Select(each => each.Answer)];
@@ -297,16 +297,12 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         }
 
         directory.Check();
-        return options with
+        var cluster = new RemoteCluster(listing.ClusterId, listing.Members)
         {
-            CompatVersion = version,
-            JoinsExisting = true,
-            Enrolled = new RemoteCluster(listing.ClusterId, listing.Members)
-            {
-                Lineage = answers.Select(answer => answer.Lineage).FirstOrDefault(lineage => lineage is not null),
-                Quota = answers.Min(answer => answer.Quota),
-            },
+            Lineage = answers.Select(answer => answer.Lineage).FirstOrDefault(lineage => lineage is not null),
+            Quota = answers.Min(answer => answer.Quota),
         };
+        return new JoinResult(cluster, version, IsEnrolled: true);
     }
 
     private bool HasOwnUrl(ClusterMember member) => member.IsAtAnyOf(options.PeerUrls);

@@ -41,11 +41,16 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
     /// Throws if another cluster forbids this member's start. The hosts of --join are asked only if <see cref="IsColdStart"/> is
     /// set, or if the member has stopped in favour of another cluster before. Returns their answers, or none if it did not ask.
     /// </summary>
-    public async Task<HostState[]> CheckStartAsync(BootstrapResult data, Lineage? lineage, CancellationToken cancellation)
+    /// <param name="forces">Whether to judge the cluster that a forced recovery is about to make of the data.</param>
+    public async Task<HostState[]> CheckStartAsync(StoredState stored, bool forces, CancellationToken cancellation)
     {
-        ulong id = data.Id;
-        HostState own =
-            Describe(id, data.Cluster.View, lineage) with { IsForcing = options.DefersForcing || data.HasUnappliedRecovery() };
+        ulong id = stored.Id;
+        Lineage? lineage = forces ? Lineage.Recovered(stored.Lineage, options.Random) : stored.Lineage;
+        HostState own = Describe(id, stored.Applied, lineage) with
+        {
+            IsAboutToForce = forces,
+            HasUnappliedRecovery = stored.HasUnappliedRecovery,
+        };
         IsColdStart = own.IsAlone || !await IsVoterServingAsync(id, own, s_firstTimeout, cancellation).ConfigureAwait(false);
         return IsColdStart || _rivals.Exist ? await CheckAsync(id, own, cancellation).ConfigureAwait(false) : [];
     }
@@ -166,7 +171,7 @@ internal sealed class RivalClusterGuard(JoinSettings settings, MemberOptions opt
             Remember(own, rival, seen);
         }
 
-        return StartErrors.TwoClusters(options, $"{own}", $"{rival.Endpoint}", $"{rival.Answer}");
+        return StartErrors.TwoClusters(options, own, $"{rival.Endpoint}", $"{rival.Answer}");
     }
 
     private void Remember(HostState own, EndpointResult<HostState> rival, IEnumerable<EndpointResult<HostState>> seen) =>

@@ -52,7 +52,7 @@ internal sealed class RivalHosts(JoinSettings settings, MemberOptions options, I
                     || await FindFreedAsync(endpoint, host?.Answer).ConfigureAwait(false) is not null;
             if (!isGone)
             {
-                return StartErrors.TwoClusters(options, $"{own}", $"{endpoint}", $"{cluster} when it last responded; if that "
+                return StartErrors.TwoClusters(options, own, $"{endpoint}", $"{cluster} when it last responded; if that "
                     + $"cluster is gone for good or has new addresses, delete {_file.Path}; if its hosts have --join, "
                     + "it is enough to start them empty");
             }

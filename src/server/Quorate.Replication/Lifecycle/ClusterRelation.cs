@@ -10,17 +10,7 @@ namespace Quorate.Replication.Lifecycle;
 internal readonly record struct ClusterRelation(HostState Own, HostState Other)
 {
     /// <summary>Whether both hosts belong to one and the same cluster.</summary>
-    /// <remarks>
-    /// Equal ids and matching lineages are not enough in three cases. Go etcd has no lineage, so it matches even that of a forced
-    /// recovery which is leaving it behind, or has done so. A freshly restored cluster of one has an incomplete lineage, which
-    /// matches that of an earlier restore of the same snapshot. And clusters of one that were started with etcd's default flags
-    /// have the same ids and perhaps no lineage, so only their client URLs tell them apart.
-    /// </remarks>
-    public bool IsSameCluster => Own.ClusterId == Other.ClusterId && !Lineage.Differ(Own.Lineage, Other.Lineage)
-        && !(Own.IsForcing && Other.Lineage is null) && !Reversed.WasLeftBehind
-        && !(Own.IsFreshRestore && Other.Lineage is { IsComplete: true })
-        && !((Own.Members, Other.Members) is ([var self], [var twin]) && self.Id == twin.Id && !Own.IsUnlisted
-            && !twin.ClientUrls.Intersect(Own.ClientUrls).Any());
+    public bool IsSameCluster => IdsMatch && !IsSplitByRecovery && !IsRepeatedRestore && !IsDefaultTwin;
 
     /// <summary>
     /// Whether one cluster was made from the other's data, or both from the data of the same cluster. It is null if no descent is
@@ -64,6 +54,21 @@ internal readonly record struct ClusterRelation(HostState Own, HostState Other)
         .Contains(false);
 
     public ClusterRelation Reversed => new(Other, Own);
+
+    private bool IdsMatch => Own.ClusterId == Other.ClusterId && !Lineage.Differ(Own.Lineage, Other.Lineage);
+
+    /// <summary>Go etcd has no lineage, so it matches even a forced recovery that is leaving it behind, or has done so.</summary>
+    private bool IsSplitByRecovery => (Own.IsForcing && Other.Lineage is null) || Reversed.WasLeftBehind;
+
+    /// <summary>The incomplete lineage of a fresh restore matches that of an earlier restore of the same snapshot.</summary>
+    private bool IsRepeatedRestore => Own.IsFreshRestore && Other.Lineage is { IsComplete: true };
+
+    /// <summary>
+    /// Clusters of one that were started with etcd's default flags have the same ids and perhaps no lineage, so only their client
+    /// URLs tell them apart.
+    /// </summary>
+    private bool IsDefaultTwin => Own.Members is [var self] && Other.Members is [var twin]
+        && self.Id == twin.Id && !Own.IsUnlisted && !twin.ClientUrls.Intersect(Own.ClientUrls).Any();
 
     private bool ContinuesLog => Own.ClusterId == Other.ClusterId && (WasLeftBehind
         || (Other.Lineage?.Replaces(Own.Lineage) == true && !Own.Lineage!.Ancestors.Contains(Other.Lineage.Run)));

@@ -37,11 +37,16 @@ internal sealed record HostState(ulong ClusterId, Lineage? Lineage, IReadOnlyLis
     /// <summary>The client URLs of the member. They are set only in the state of the local host.</summary>
     public IReadOnlyList<string> ClientUrls { get; init; } = [];
 
-    /// <summary>Whether the local member is about to leave its cluster by a forced recovery.</summary>
-    public bool IsForcing { get; init; }
+    /// <summary>Whether the local member has decided on a forced recovery, and has not changed its log yet.</summary>
+    public bool IsAboutToForce { get; init; }
+
+    /// <summary>Whether the local member's log has a forced recovery that its <see cref="Members"/> do not show yet.</summary>
+    public bool HasUnappliedRecovery { get; init; }
 
     /// <summary>Whether the local member is missing from its own <see cref="Members"/>, as it is after its removal.</summary>
     public bool IsUnlisted { get; init; }
+
+    public bool IsForcing => IsAboutToForce || HasUnappliedRecovery;
 
     public bool Serves => HasLeader && !IsStarting;
 

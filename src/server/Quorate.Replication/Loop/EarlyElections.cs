@@ -1,6 +1,7 @@
 using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
 using Quorate.Replication.Context;
+using Quorate.Replication.Lifecycle;
 
 namespace Quorate.Replication.Loop;
 
@@ -11,7 +12,7 @@ internal sealed class EarlyElections(MemberContext local, RaftNode node)
     /// Whether <see cref="CampaignIfFirst"/> may still start the first election of a new cluster. It begins as true at the first
     /// start of an initial member, and is cleared once this member has campaigned there, or has found that it need not.
     /// </summary>
-    private bool _isNewCluster = !local.IsRestart && !local.Options.JoinsExisting;
+    private bool _isNewCluster = local.StartKind == StartKind.Found;
 
     /// <summary>
     /// The id of a leader whose process seems to have ended, until the core has been told of that; otherwise 0.

@@ -22,5 +22,6 @@ internal static class EtcdVersion
     /// <summary>Returns advice for a member that is too old for the version of its cluster.</summary>
     public static string RemedyFor(Version cluster) => cluster <= ParseMinor(Newest)
         ? $"start this member with --compat-version={cluster.ToString(2)} or higher"
-        : $"run a newer version of Quorate, which speaks {cluster.ToString(2)}";
+        : $"Quorate does not speak etcd {cluster.ToString(2)}: first run `etcdctl downgrade enable {ParseMinor(Newest)}` "
+            + $"while {cluster.ToString(2)} runs the cluster";
 }

@@ -22,6 +22,8 @@ internal sealed class LineageFile(IFileSystem files, string memberDirectory)
 
     private readonly MarkerFile _file = new(files, memberDirectory, "history");
 
+    public bool Exists => _file.Exists;
+
     public bool IsDamaged => _file.IsTruncated || !IsIntact(_file.Read());
 
     /// <summary>Returns null if the file is missing, does not begin with a whole lineage, or contradicts its checksum.</summary>

@@ -62,6 +62,20 @@ internal static class MembershipReplay
             && named.Append(own).All(id => stored.StatusOf(id) == MemberIdStatus.Unlisted);
     }
 
+    /// <summary>
+    /// Returns the listed members that are neither in Raft's configuration at the snapshot nor added or removed by a later entry.
+    /// The restore tool of 3.4 leaves the members of the old cluster in the database. etcd 3.6 lists them again, but its Raft
+    /// takes the voters from the snapshot, whereas Quorate takes them from the list.
+    /// </summary>
+    /// <param name="snapshot">The snapshot before the first entry of the log; null if the log is complete.</param>
+    public static ClusterMember[] FindFormerMembers(ClusterView listed, Snapshot? snapshot, IEnumerable<Entry> entries)
+    {
+        ConfState configuration = snapshot?.Metadata.ConfState ?? ConfState.Empty;
+        HashSet<ulong> changed =
+            [.. ChangedMembers(entries).Where(ids => ids.Key != ConfChangeType.UpdateNode).SelectMany(ids => ids)];
+        return [.. listed.Sorted.Where(member => !configuration.Contains(member.Id) && !changed.Contains(member.Id))];
+    }
+
     /// <summary>Restores the membership at the database's index when a member restarts.</summary>
     /// <param name="snapshot">The snapshot before the first entry of the log; null if the log is complete.</param>
     public static void Restore(ClusterStore cluster, Backend backend, Snapshot? snapshot, IReadOnlyList<Entry> entries)

@@ -2,7 +2,6 @@ using Quorate.Replication.Context;
 using Quorate.Replication.Joining;
 using Quorate.Replication.Peers;
 using Quorate.Replication.Running;
-using Quorate.Replication.Starting;
 using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Restarting;
@@ -51,21 +50,17 @@ internal sealed class MemberRunner(TimeProvider time)
         }
     }
 
-    /// <summary>Waits for an id if the member needs one, opens its data, and starts it.</summary>
-    /// <param name="joiner">Null without --join.</param>
-    /// <param name="inspect">May refuse the data by throwing, before the member sends anything.</param>
-    /// <param name="identified">Called when the member exists, before its transport starts.</param>
+    /// <summary>Runs the <see cref="MemberStart"/> of the current attempt, which describes the parameters.</summary>
     public async Task<Member> StartMemberAsync(MemberOptions options, IPeerTransport transport, Joiner? joiner,
-        Action<BootstrapResult>? inspect, Action<Member>? identified, CancellationToken cancellation)
+        Action<IReadOnlyList<string>>? checkPeerUrls, Action<Member>? identified, CancellationToken cancellation)
     {
-        // A forced recovery is an order for one start. A retry may come months later, when the cluster has other members again.
-        options = _isRetry ? options.WithoutForcing() : options;
-        using var factory = new MemberFactory(joiner is null ? options
-            : await joiner.PrepareAsync(mayForce: !_isRetry, cancellation).ConfigureAwait(false), transport);
-        BootstrapResult data = await factory.OpenAsync(cancellation).ConfigureAwait(false);
-        inspect?.Invoke(data);
-        return _member = await (joiner?.StartAsync(factory, identified, cancellation)
-            ?? Member.StartAsync(factory, identified, cancellation)).ConfigureAwait(false);
+        var start = new MemberStart(options, transport, joiner)
+        {
+            IsRetry = _isRetry,
+            CheckPeerUrls = checkPeerUrls,
+            Identified = identified,
+        };
+        return _member = await start.RunAsync(cancellation).ConfigureAwait(false);
     }
 
     /// <param name="ended">Null if the start failed before there was a member.</param>

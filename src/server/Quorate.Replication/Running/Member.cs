@@ -17,14 +17,13 @@ using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 using Quorate.Replication.Queues;
 using Quorate.Replication.Requests;
-using Quorate.Replication.Starting;
 using Quorate.Storage.Bolt;
 
 namespace Quorate.Replication.Running;
 
 /// <summary>
 /// One member of a cluster: the loops that replicate, write, apply and commit entries, and the resulting state. This class only
-/// passes each call to the part that handles it. <c>StartAsync</c> starts it. It ends after <see cref="StopAsync"/>, or by
+/// passes each call to the part that handles it. <c>MemberStart</c> makes it. It ends after <see cref="StopAsync"/>, or by
 /// itself (<see cref="Stopped"/>).
 /// </summary>
 internal sealed class Member : IPeerHandler, IAsyncDisposable
@@ -37,7 +36,7 @@ internal sealed class Member : IPeerHandler, IAsyncDisposable
     private readonly ReadBarrier _reads;
     private readonly Action _raiseNoSpace;
 
-    private Member(MemberParts parts)
+    public Member(MemberParts parts)
     {
         _parts = parts;
         _local = parts.Local;
@@ -116,7 +115,7 @@ internal sealed class Member : IPeerHandler, IAsyncDisposable
 
     /// <summary>
     /// Whether the member serves clients: since its start, it has published its name and client URLs in the cluster, and has
-    /// passed the checks that <see cref="MemberOptions.AwaitsAdmission"/> may require.
+    /// passed the checks that <see cref="MemberContext.AwaitsAdmission"/> may require.
     /// </summary>
     public bool IsReady => _local.IsReady;
 
@@ -229,27 +228,8 @@ internal sealed class Member : IPeerHandler, IAsyncDisposable
 
     public CancellationToken Ending => _local.Ending;
 
-    /// <summary>
-    /// Starts a member from its data directory, which the first start creates. Throws <see cref="BootstrapException"/> if it
-    /// cannot start. The member serves clients when <see cref="Ready"/> completes.
-    /// </summary>
-    /// <param name="identified">Called when the member and cluster ids are known, before the transport starts.</param>
-    public static async Task<Member> StartAsync(MemberOptions options, IPeerTransport transport, CancellationToken cancellation,
-        Action<Member>? identified = null)
-    {
-        using var factory = new MemberFactory(options, transport);
-        return await StartAsync(factory, identified, cancellation).ConfigureAwait(false);
-    }
-
-    public static async Task<Member> StartAsync(MemberFactory factory, Action<Member>? identified,
-        CancellationToken cancellation)
-    {
-        (MemberParts parts, BootstrapResult start) = await factory.CreateAsync(cancellation).ConfigureAwait(false);
-        var member = new Member(parts);
-        identified?.Invoke(member);
-        parts.Start(member, start.Remotes);
-        return member;
-    }
+    /// <summary>Starts the transport and the loops. The member serves clients when <see cref="Ready"/> completes.</summary>
+    public void Start() => _parts.Start(this);
 
     /// <summary>
     /// Stops the member. A leader transfers its leadership first. Waiting requests fail with

@@ -21,8 +21,11 @@ namespace Quorate.Replication.Running;
 /// <summary>The parts of a member, each created after those that it uses, and the order of start and stop.</summary>
 internal sealed class MemberParts
 {
+    private readonly IReadOnlyList<ClusterMember> _remotes;
+
     public MemberParts(MemberContext local, BootstrapResult start)
     {
+        _remotes = start.Remotes;
         MemberOptions options = (Local = local).Options;
         var ids = new RequestIds(local.Id, options.Time.GetUtcNow());
         ReplicatedState stores = ReplicatedState = new(start.Backend, start.Cluster, options, local.Log, local.Id);
@@ -121,12 +124,9 @@ internal sealed class MemberParts
 
     public DivergenceCheck DivergenceCheck { get; }
 
-    /// <param name="remotes">
-    /// If this member is joining: the other members, as its peers have reported them. Otherwise it is empty.
-    /// </param>
-    public void Start(IPeerHandler handler, IReadOnlyList<ClusterMember> remotes)
+    public void Start(IPeerHandler handler)
     {
-        Peers.Start(handler, remotes);
+        Peers.Start(handler, _remotes);
         string version = Local.Cluster.Version is { } known ? known.ToString(2) : "to_be_decided";
         Local.Log.Info("starting etcd server", Local.Log.Local, ("local-server-version", Local.AdvertisedVersion),
             ("cluster-version", version));

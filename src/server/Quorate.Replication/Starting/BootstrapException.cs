@@ -19,6 +19,8 @@ public class BootstrapException : Exception
     /// <summary>The cause in plain words and what the operator can do about it; null if the message says it all.</summary>
     public string? Advice { get; init; }
 
+    internal string Explanation => Advice is null ? Message : $"{Message}; remedy: {Advice}";
+
     /// <summary>Whether the cause is that the member began without data, although a member with its id has run before.</summary>
     internal bool HasRunBefore { get; init; }
 

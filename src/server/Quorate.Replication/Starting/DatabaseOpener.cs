@@ -6,7 +6,8 @@ using Quorate.Storage.Bolt;
 namespace Quorate.Replication.Starting;
 
 /// <summary>Opens the database of a member at its start.</summary>
-internal sealed class DatabaseOpener(MemberOptions options, MemberLogger log)
+/// <param name="cancellation">Ends the wait for a database that somebody else has locked.</param>
+internal sealed class DatabaseOpener(MemberOptions options, MemberLogger log, CancellationToken cancellation)
 {
     private bool _hasWarned;
     private bool _loggedWait;
@@ -74,6 +75,15 @@ internal sealed class DatabaseOpener(MemberOptions options, MemberLogger log)
         return backend;
     }
 
+    /// <summary>For a data directory without a log: throws if <see cref="OpenFirst"/> would, but creates no database.</summary>
+    public void CheckEmpty()
+    {
+        if (options.Files.FileExists(options.DatabasePath))
+        {
+            OpenFirst().Dispose();
+        }
+    }
+
     public static BoltOptions BoltOptionsOf(MemberOptions options) => new()
     {
         InitialMapSize = options.InitialMapSize,
@@ -87,7 +97,7 @@ internal sealed class DatabaseOpener(MemberOptions options, MemberLogger log)
     /// </summary>
     private void WaitForLockHolder(long begin)
     {
-        options.StartCancellation.ThrowIfCancellationRequested();
+        cancellation.ThrowIfCancellationRequested();
         if (!_hasWarned)
         {
             _hasWarned = true;

@@ -1,11 +1,12 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Raft.Messages;
+using Quorate.Replication.Context;
+using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
 using Quorate.Storage;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
-using Quorate.Storage.Schema;
 using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Starting;
@@ -64,6 +65,12 @@ internal sealed record DirectoryReport
 
     internal bool IsFenced { get; private init; }
 
+    /// <summary>What a member without special flags would decide on this directory.</summary>
+    internal StartKind Decision { get; private init; }
+
+    /// <summary>The error with which that member would refuse to start; null if it starts.</summary>
+    internal BootstrapException? Refusal { get; private init; }
+
     /// <summary>
     /// Why a recovery cannot continue the log, for example because it is damaged or its snapshot file is lost; null if
     /// <c>ReadOrSalvage</c> has found no such fault, or was not used.
@@ -106,6 +113,8 @@ internal sealed record DirectoryReport
     /// <summary>The membership at <see cref="DatabaseIndex"/>.</summary>
     private ClusterView? Applied { get; init; }
 
+    private bool HasUnconfirmedMembers { get; init; }
+
     private ClusterMember? Former { get; init; }
 
     /// <summary>Reads a data directory without changing it.</summary>
@@ -113,13 +122,13 @@ internal sealed record DirectoryReport
     /// <param name="wal">The directory of the write-ahead log; null for the one in the data directory.</param>
     /// <exception cref="StorageException">The log, the database or a necessary snapshot file is damaged or missing.</exception>
     /// <exception cref="FormatException">The log or the database contains data that etcd does not write.</exception>
+    /// <exception cref="BootstrapException">The data is of a version of etcd that Quorate does not speak.</exception>
     /// <exception cref="IOException">The log and the database belong to different clusters.</exception>
     public static DirectoryReport Read(IFileSystem databases, string path, string? wal)
     {
         LocalFileSystem files = LocalFileSystem.Instance;
         string logs = wal ?? $"{path}/member/wal", snapshots = $"{path}/member/snap";
         WalSnapshot start = WriteAheadLog.Snapshots(files, logs).MaxBy(snapshot => snapshot.Index);
-        WalContents contents = WriteAheadLog.Read(files, logs, start);
         var saved = new SnapshotFiles(files, snapshots);
         string file = saved.PathOf(start.Term, start.Index);
         Snapshot? snapshot = start.Index == 0 ? null : TryLoad(saved, file);
@@ -129,7 +138,10 @@ internal sealed record DirectoryReport
         string received = saved.DatabasePathOf(start.Index);
         string database = start.Index > 0 && files.FileExists(received) ? received : $"{snapshots}/db";
         using Backend backend = Open(databases, database);
-        DirectoryReport report = Of(path, backend, start, contents, (snapshot, IsComplete: !isLost));
+
+        // Read the entries after the database. If the member runs, its log would otherwise seem to have lost its end.
+        WalContents contents = WriteAheadLog.Read(files, logs, start);
+        DirectoryReport report = Of(path, wal, backend, start, contents, (snapshot, IsComplete: !isLost));
         if (MembershipReplay.IsOfAnotherCluster(report.Applied!, report.MemberId, start, contents.Entries))
         {
             // This is no damage that could be salvaged: a recovery would apply foreign writes to the database.
@@ -137,17 +149,19 @@ internal sealed record DirectoryReport
                 + "clusters");
         }
 
-        if (isLost && !MembershipReplay.IsKnownWithoutDocument(report.Applied!, start,
-            contents.Entries.Where(entry => entry.Index <= report.DatabaseIndex)))
+        if (report.HasUnconfirmedMembers)
         {
-            throw new StorageException($"{DescribeLoss(file)}, and the log does not confirm the members in the database, "
-                + "so Quorate does not start there");
+            throw new StorageException($"{StartRefusals.DescribeLoss(file)}, and the log does not confirm the members in the "
+                + "database, so Quorate does not start there");
+        }
+
+        if (database != received && report.DatabaseIndex < start.Index)
+        {
+            report = report with { Refusal = DatabaseLostException.BehindSnapshot() };
         }
 
         return report with { DatabasePath = database, LostSnapshotFile = isLost ? file : null };
     }
-
-    internal static string DescribeLoss(string file) => $"the snapshot file {file} is missing, damaged or unreadable";
 
     private static Snapshot? TryLoad(SnapshotFiles saved, string file)
     {
@@ -178,7 +192,7 @@ internal sealed record DirectoryReport
             }
 
             // A recovery writes a new log if the snapshot file is lost, because etcd up to 3.6 cannot start without one.
-            damage = report.LostSnapshotFile is { } lost ? DescribeLoss(lost)
+            damage = report.LostSnapshotFile is { } lost ? StartRefusals.DescribeLoss(lost)
                 : $"the log goes from entry {first} to {report.LastIndex}, but the database is at {report.DatabaseIndex}";
         }
         catch (Exception error) when (error is StorageException or FormatException or FileNotFoundException)
@@ -197,7 +211,7 @@ internal sealed record DirectoryReport
         }
 
         var start = new WalSnapshot(backend.ConsistentIndex, backend.ConsistentTerm, null);
-        return Of(path, backend, start, left, (null, IsComplete: false)) with
+        return Of(path, wal, backend, start, left, (null, IsComplete: false)) with
         {
             DatabasePath = database,
             Damage = damage,
@@ -207,50 +221,54 @@ internal sealed record DirectoryReport
     private static Backend Open(IFileSystem databases, string path) =>
         Backend.Open(databases, path, new BoltOptions { InitialMapSize = 0, UnsafeNoSync = true });
 
-    /// <param name="before">
-    /// The snapshot that precedes the log's entries, if any, and whether that snapshot and the entries together contain every
-    /// change of the membership.
-    /// </param>
-    internal static DirectoryReport Of(string path, Backend backend, WalSnapshot start, WalContents contents,
+    /// <param name="before">As for <see cref="StoredState"/>.</param>
+    internal static DirectoryReport Of(string path, string? wal, Backend backend, WalSnapshot start, WalContents contents,
         (Snapshot? Snapshot, bool IsComplete) before)
     {
-        Metadata metadata = Metadata.Parser.ParseFrom(contents.Metadata);
-        var cluster = new ClusterStore(metadata.ClusterID, backend, int.MaxValue);
-        IReadOnlyList<ClusterMember> stored = cluster.View.Sorted;
-        if (before.IsComplete)
+        var options = new MemberOptions
         {
-            MembershipReplay.Restore(cluster, backend, before.Snapshot, contents.Entries);
-        }
-
-        ClusterView applied = cluster.View;
-        ulong commit = Math.Max(contents.HardState.Commit, backend.ConsistentIndex);
-        var memberships = PossibleMemberships.Replay(cluster, contents.Entries, backend.ConsistentIndex, commit);
-        var record = new MemberMarkerFiles(LocalFileSystem.Instance, path);
+            Name = "",
+            DataDirectory = path,
+            WalDirectory = wal,
+            PeerUrls = [],
+            ClientUrls = [],
+            MaxLearners = int.MaxValue,
+        };
+        var stored = new StoredState(options, backend, start, contents, before);
+        stored.Version.CheckSupported();
+        var log = new MemberLogger(null);
+        StartFacts facts = stored.AddTo(new StartFacts { HasLog = true, IsFenced = new Fences(options, log).ForbidStart });
+        StartKind decision = StartRules.Decide(facts);
+        ulong commit = Math.Max(contents.HardState.Commit, stored.DatabaseIndex);
+        var memberships = PossibleMemberships.Replay(stored.Cluster, contents.Entries, stored.DatabaseIndex, commit);
+        ClusterView last = stored.Cluster.View;
         return new DirectoryReport
         {
             Path = path,
-            MemberId = metadata.NodeID,
-            ClusterId = metadata.ClusterID,
-            Cluster = cluster.View,
-            StoredMembers = stored,
+            MemberId = stored.Id,
+            ClusterId = last.ClusterId,
+            Cluster = last,
+            StoredMembers = stored.ListedMembers,
             State = contents.HardState with { Commit = commit },
-            LastIndex = contents.Entries.Count > 0 ? contents.Entries[^1].Index : start.Index,
-            LastTerm = contents.Entries.Count > 0 ? contents.Entries[^1].Term : start.Term,
-            DatabaseIndex = backend.ConsistentIndex,
+            LastIndex = stored.LastIndex,
+            LastTerm = stored.LastTerm,
+            DatabaseIndex = stored.DatabaseIndex,
             Revision = RevisionOf(backend),
-            StorageVersion = EtcdVersion.ParseMinor(System.Text.Encoding.ASCII.GetString(
-                backend.ReadMeta(MetaKeys.StorageVersion))),
+            StorageVersion = stored.Version.Storage,
             OldEntries = contents.Entries.Count(entry => entry.Type == EntryType.Normal
                 && EntryPayload.TryReadId(entry.Data.Span, out _, out bool isOld) && isOld),
-            HasOldKeys = V2DataDetector.AreIn(before.Snapshot, contents.Entries),
-            HasIgnoredOldKeys = record.V2Loss.Exists,
-            Lineage = record.Lineage.Read(),
-            IsFenced = record.Lineage.ReadFence() is not null,
+            HasOldKeys = stored.HasV2Keys,
+            HasIgnoredOldKeys = options.Record.V2Loss.Exists,
+            HasUnconfirmedMembers = facts.HasUnconfirmedMembers,
+            Lineage = options.Record.Lineage.Read(),
+            IsFenced = facts.IsFenced,
+            Decision = decision,
+            Refusal = new StartRefusals(options, log).Find(decision, stored),
             Memberships = memberships,
             Entries = contents.Entries,
-            Applied = applied,
-            Former = cluster.View.Members.ContainsKey(metadata.NodeID) ? null
-                : FindFormer(metadata.NodeID, applied, before.Snapshot, contents.Entries),
+            Applied = stored.Applied,
+            Former = last.Members.ContainsKey(stored.Id) ? null
+                : FindFormer(stored.Id, stored.Applied, before.Snapshot, contents.Entries),
         };
     }
 

@@ -1,6 +1,7 @@
 using Quorate.Raft.Verification;
 using Quorate.Replication.Context;
 using Quorate.Replication.Health;
+using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Starting;
@@ -19,18 +20,12 @@ internal sealed class Fences(MemberOptions options, MemberLogger log)
     private readonly LineageFile _lineage = options.Record.Lineage;
     private readonly MarkerFile _diverged = options.Record.Divergence;
 
-    /// <summary>
-    /// Throws if the data directory has a fence against starting, unless --force-new-cluster is set. It also rewrites a damaged
-    /// <c>member/history</c>.
-    /// </summary>
-    public void CheckRestart()
-    {
-        if (!options.ForceNewCluster && _lineage.ReadFence() is var (advice, error))
-        {
-            throw new BootstrapException(error is { Length: > 0 } ? error : StartErrors.SecondCluster) { Advice = advice };
-        }
+    public bool ForbidStart => _lineage.ReadFence() is not null;
 
-        if (!options.ForceNewCluster && _lineage.IsDamaged)
+    /// <summary>Rewrites a damaged <c>member/history</c>. That would lift a fence, so there must be none.</summary>
+    public void RepairHistory()
+    {
+        if (_lineage.IsDamaged)
         {
             log.Warn("member/history is damaged; this member learns what is lost from its peers", ("kept", $"{_lineage.Read()}"));
             log.TryStore("failed to repair member/history", () => _lineage.Write(_lineage.Read()));
@@ -41,14 +36,14 @@ internal sealed class Fences(MemberOptions options, MemberLogger log)
     /// Returns the recorded reason why the member must not serve clients; null if there is none. It deletes the record and
     /// returns null at a first start, with --force-new-cluster, or if --divergence-check is not "stop".
     /// </summary>
-    public string? RecallDivergence(bool isRestart)
+    public string? RecallDivergence(StartKind start)
     {
         if (_diverged.Read() is not [string reason, ..])
         {
             return null;
         }
 
-        if (isRestart && !options.ForceNewCluster && options.DivergenceMode == DivergenceMode.Stop)
+        if (start == StartKind.Restart && options.DivergenceMode == DivergenceMode.Stop)
         {
             return reason.Length > 0 ? reason
                 : $"the keys of this member differ from those of a majority. {StartErrors.ReplaceDiverged(options.Name)}";

@@ -24,15 +24,13 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
     {
         await _initial.CheckAdvertisedAsync(options.Name, options.PeerUrls, options.ResolveUrl, cancellation)
             .ConfigureAwait(false);
-        _initial.CheckDuplicates();
         if (options.InitialCluster.Count == 0)
         {
             throw new BootstrapException("initial cluster unset and no discovery endpoints found");
         }
 
-        IReadOnlyList<ClusterMember> members = _initial.ToMembers(options.InitialClusterToken);
-        ulong ownId = members.Single(member => member.Name == options.Name).Id;
-        ulong clusterId = MemberIds.OfCluster(members.Select(member => member.Id));
+        RemoteCluster cluster = _initial.ToCluster(options.InitialClusterToken);
+        ulong ownId = cluster.Members.Single(member => member.Name == options.Name).Id, clusterId = cluster.ClusterId;
         var wait = new OtherClusterWait(options, transport, log, clusterId);
         while (await wait.MustWaitAsync(await AskBeforeBootstrapAsync(ownId, clusterId, cancellation).ConfigureAwait(false),
             cancellation).ConfigureAwait(false))
@@ -41,7 +39,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
             await options.Time.PauseAsync(s_queryTimeout, cancellation).ConfigureAwait(false);
         }
 
-        return new RemoteCluster(clusterId, members) { Lineage = Lineage.Founded };
+        return cluster;
     }
 
     /// <summary>Asks the other members of --initial-cluster, and throws if a response forbids this member to bootstrap.</summary>

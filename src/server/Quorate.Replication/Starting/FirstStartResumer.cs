@@ -1,45 +1,33 @@
+using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Starting;
 
 /// <summary>
-/// Completes a first start that was interrupted after the log was created and before its first write. If that were treated as a
-/// restart, the member would know no other members and wait for a leader forever.
+/// Finds the cluster of a first start that was interrupted after the log was created and before its first write. If that were
+/// treated as a restart, the member would know no other members and wait for a leader forever.
 /// </summary>
 internal sealed class FirstStartResumer(MemberOptions options, MemberLogger log, FirstStartChecks checks)
 {
-    /// <summary>
-    /// Completes the first start if the log shows that it was interrupted; otherwise returns the start unchanged.
-    /// </summary>
-    public async Task<BootstrapResult> FinishAsync(BootstrapResult start, CancellationToken cancellation)
+    /// <summary>Returns the cluster that the member was founding or joining; null if it must wait for a leader.</summary>
+    public async Task<RemoteCluster?> FindClusterAsync(StoredState stored, CancellationToken cancellation)
     {
-        // The first start was interrupted only if no hard state is stored. A member stores a term before it votes or acknowledges
-        // anything, so without one it has promised nothing, and may begin again.
-        if (!start.HardState.IsEmpty || start.SnapshotIndex > 0 || start.Applied > 0 || options.ForceNewCluster)
+        // With --join, the member was either founding a cluster of one, whose cluster id derives from the member's id, or
+        // joining as a learner. A learner has nothing to finish: its cluster lists it, so the leader will contact it.
+        ulong clusterId = stored.Applied.ClusterId;
+        if (options.UsesJoin && clusterId != MemberIds.OfCluster([stored.Id]))
         {
-            return start;
+            return null;
         }
 
         try
         {
-            if (options.UsesJoin)
-            {
-                // With --join, the member was either founding a cluster of one, whose cluster id derives from the member's id, or
-                // joining as a learner. A learner has nothing to finish: its cluster lists it, so the leader will contact it.
-                return start.Cluster.View.ClusterId != MemberIds.OfCluster([start.Id]) ? start : start.Forming(
-                    [new ClusterMember(start.Id, [.. options.PeerUrls.Order(StringComparer.Ordinal)], options.Name, [], false)]);
-            }
-
-            RemoteCluster cluster = await checks.ChooseClusterAsync(cancellation).ConfigureAwait(false);
-            ulong id = cluster.Members.Single(member => member.Name == options.Name).Id;
-            if ((id, cluster.ClusterId) != (start.Id, start.Cluster.View.ClusterId))
-            {
-                throw new BootstrapException($"the log is of member {start.Id:x} of cluster {start.Cluster.View.ClusterId:x}, "
-                    + $"the settings are of {id:x} of {cluster.ClusterId:x}");
-            }
-
-            return options.JoinsExisting ? start.Joining(cluster) : start.Forming(cluster.Members);
+            var own = new ClusterMember(stored.Id, [.. options.PeerUrls.Order(StringComparer.Ordinal)], options.Name, [], false);
+            RemoteCluster cluster = options.UsesJoin ? new RemoteCluster(clusterId, [own])
+                : await checks.ChooseClusterAsync(cancellation).ConfigureAwait(false);
+            CheckSameStart(stored, cluster);
+            return cluster;
         }
         catch (BootstrapException error)
         {
@@ -47,13 +35,25 @@ internal sealed class FirstStartResumer(MemberOptions options, MemberLogger log,
             log.Warn("the log of this member is empty, as its first start was interrupted; "
                 + "the settings do not say how to finish it: waiting for a leader",
                 log.Local, log.Cluster, ("error", error.Message));
-            return start;
+            return null;
         }
-        catch
+    }
+
+    private void CheckSameStart(StoredState stored, RemoteCluster cluster)
+    {
+        ulong id = cluster.Members.Single(member => member.Name == options.Name).Id;
+        if (id != stored.Id || cluster.ClusterId != stored.Applied.ClusterId)
         {
-            start.Wal.Dispose();
-            start.Backend.Dispose();
-            throw;
+            throw new BootstrapException($"the log is of member {stored.Id:x} of cluster {stored.Applied.ClusterId:x}, "
+                + $"the settings are of {id:x} of {cluster.ClusterId:x}");
+        }
+
+        Entry[] initial = InitialLogEntries.Of(cluster.Members).Entries;
+        bool isPrefix = stored.Entries.Count <= initial.Length
+            && stored.Entries.Zip(initial).All(pair => pair.First.Data.Span.SequenceEqual(pair.Second.Data.Span));
+        if (!options.JoinsExisting && !isPrefix)
+        {
+            throw new BootstrapException("the log has other first entries");
         }
     }
 }

@@ -53,6 +53,46 @@ internal sealed class ForcedRecovery
     /// <summary>Whether this member is the only one at the end of its log, so that the recovery drops nobody.</summary>
     public bool IsAlone => IsListed && !Others.Except(Pending(ConfChangeType.RemoveNode)).Any();
 
+    /// <summary>Whether the database lists other members, and the log removes them all.</summary>
+    public bool RemovesAllAppliedPeers => _applied.Members.Keys.Except([_own]).ToArray() is [_, ..] peers
+        && !peers.Except(Pending(ConfChangeType.RemoveNode)).Any();
+
+    /// <summary>
+    /// Whether every quorum of the applied configuration and of each later one includes this member. No entry was then committed
+    /// without it, and so no configuration that its log lacks has taken effect.
+    /// </summary>
+    /// <remarks>An invalid change can only make this count more voters than there are, or lose this member.</remarks>
+    public bool IsInEveryQuorum
+    {
+        get
+        {
+            HashSet<ulong> voters = [.. _applied.ToConfState().Voters];
+            foreach (ConfChange change in _pending)
+            {
+                if (!IsNeededBy(voters, _own))
+                {
+                    return false;
+                }
+
+                if (change.Type == ConfChangeType.AddNode)
+                {
+                    voters.Add(change.NodeId);
+                }
+                else if (change.Type == ConfChangeType.RemoveNode)
+                {
+                    voters.Remove(change.NodeId);
+                }
+            }
+
+            return IsNeededBy(voters, _own);
+        }
+    }
+
+    /// <summary>Every peer URL that the database or the log has for a member other than this one.</summary>
+    public IEnumerable<string> UrlsOfPeers => _pending.Where(change => change.Context.Length > 0)
+        .Select(change => ClusterMember.FromJson(change.Context.Span) with { Id = change.NodeId }).Concat(_applied.Sorted)
+        .Where(member => member.Id != _own).SelectMany(member => member.PeerUrls);
+
     private IEnumerable<ulong> Ids =>
         _applied.Members.Keys.Union(Pending(ConfChangeType.AddNode)).Union(Pending(ConfChangeType.AddLearnerNode));
 
@@ -60,6 +100,9 @@ internal sealed class ForcedRecovery
 
     private bool MayBeLearner => _applied.Members.GetValueOrDefault(_own) is { IsLearner: true }
         || Pending(ConfChangeType.AddLearnerNode).Contains(_own);
+
+    /// <summary>Whether these voters have no majority without the given one.</summary>
+    public static bool IsNeededBy(IReadOnlyCollection<ulong> voters, ulong id) => voters.Contains(id) && voters.Count <= 2;
 
     /// <summary>
     /// Stores a new lineage, which tells the recovered cluster from its original, and appends the membership changes to the log.

@@ -85,6 +85,14 @@ internal sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<
         return members.Any(member => member.Id == 0) ? throw new BootstrapException("cannot use 0 as member id") : members;
     }
 
+    /// <summary>Returns the cluster that these members found.</summary>
+    public RemoteCluster ToCluster(string token)
+    {
+        CheckDuplicates();
+        IReadOnlyList<ClusterMember> members = ToMembers(token);
+        return new RemoteCluster(MemberIds.OfCluster(members.Select(member => member.Id)), members) { Lineage = Lineage.Founded };
+    }
+
     /// <summary>Returns sorted name=url pairs, separated by commas.</summary>
     public override string ToString() =>
         string.Join(',', Members.SelectMany(member => member.PeerUrls.Select(url => $"{member.Name}={url}"))

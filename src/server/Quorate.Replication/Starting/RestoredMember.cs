@@ -39,6 +39,8 @@ internal static class RestoredMember
             new HashSet<ulong>(), null, null);
         using (Backend backend = Backend.Open(files, $"{snapshotDirectory}/db"))
         {
+            DataVersion.CheckSupported(backend);
+
             // Record the snapshot's member ids as the ancestors of the new lineage. Leave out the id that etcd's default flags
             // produce: many unrelated clusters have it, so it would make them look related.
             ulong common = MemberIds.OfMember(["http://localhost:2380"], "etcd-cluster");

@@ -1,3 +1,4 @@
+using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Starting;
@@ -62,12 +63,12 @@ internal static class StartErrors
         + $"newest directory back, or {Replace(id, options)}. If the other members have no quorum, see `etcdutl recover --help`. "
         + "If this is the only copy left, start it once with --force-new-cluster";
 
-    public static BootstrapException TwoClusters(MemberOptions options, string own, string endpoint, string other) =>
+    public static BootstrapException TwoClusters(MemberOptions options, HostState own, string endpoint, string other) =>
         new($"there are two clusters: {options.DataDirectory} belongs to {own}, and {endpoint} of --join to {other}")
         {
             Advice = "to keep this member's data, as after a restore or recovery on this host, stop all members of the other "
                 + "cluster, move their data directories away, and start all members again. To keep the other cluster's data, "
-                + (options.DefersForcing ? "remove --force-new-cluster, which has changed nothing yet" : Rejoin(options))
+                + (own.IsAboutToForce ? "remove --force-new-cluster, which has changed nothing yet" : Rejoin(options))
                 + ". Delete no directory until you have checked your keys. Only if the clusters are "
                 + "meant to be separate, and share no clients, correct --join",
         };

@@ -9,7 +9,7 @@ namespace Quorate.Replication.Upkeep;
 
 /// <summary>
 /// Publishes the member's name and client URLs through the log. Then the member is ready for clients, unless
-/// <c>MemberOptions.AwaitsAdmission</c> makes it wait longer.
+/// <c>MemberContext.AwaitsAdmission</c> makes it wait longer.
 /// </summary>
 internal sealed class MemberPublisher(MemberContext local, Proposer proposer)
 {
@@ -51,7 +51,7 @@ internal sealed class MemberPublisher(MemberContext local, Proposer proposer)
             _log.Info("published local member to cluster through raft", _log.Local, ("local-member-attributes", Describe()),
                 _log.Cluster, ("publish-timeout", _options.RequestTimeout));
             local.Published.SetResult();
-            if (!_options.AwaitsAdmission)
+            if (!local.AwaitsAdmission)
             {
                 local.SetReady();
             }

@@ -98,7 +98,11 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         {
             // If the files are complete, drop the watcher, so that the next attempt starts from them. If not, keep it: the files
             // may have vanished after a failed copy, and the next copy may begin at any moment.
-            _empty = _empty is { IsComplete: false } ? _empty : null;
+            if (_empty is { IsComplete: true })
+            {
+                _empty = null;
+            }
+
             log.Info(_empty is null ? "starting again with the data that has appeared" : "starting again without data");
         }
     }
@@ -133,7 +137,12 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
             new SpareLearnerData(LocalFileSystem.Instance, given.DataDirectory, given.WalDirectory).FinishDiscarding();
         }
 
-        _empty ??= given.Join.IsUsed ? EmptyDirectoryWatcher.Find(given.DataDirectory, given.WalDirectory) : null;
+        bool isInitialized = _empty is null && WriteAheadLog.Exists(LocalFileSystem.Instance, given.WalDirectory);
+        if (given.Join.IsUsed && !isInitialized)
+        {
+            _empty ??= EmptyDirectoryWatcher.OnThisHost(given.DataDirectory, given.WalDirectory);
+        }
+
         EtcdOptions unbound = await ChooseAddressesAsync(given, cancellation).ConfigureAwait(false);
         if (_empty is not null)
         {
@@ -152,7 +161,6 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
             await PortsBound(bound.Clustering.AdvertiseClientUrls.Texts).ConfigureAwait(false);
         }
 
-        bool isInitialized = _empty is null && WriteAheadLog.Exists(LocalFileSystem.Instance, bound.WalDirectory);
         if (!isInitialized)
         {
             MissingCaCheck.CheckNewMember(bound);
@@ -190,7 +198,6 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         {
             IsEmbedded = _isEmbedded,
             HasExplicitPeerUrls = flags.Clustering.AdvertisePeerUrls.IsSet,
-            StartCancellation = cancellation,
             LeaseTime = LeaseTime,
             HeapLimit = MemoryShare > 0 ? () => Math.Min(ProcessMemory.Heap, HeapPlan.HeapOf(MemoryShare)) : null,
             Supervisor = supervisor,
@@ -201,7 +208,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         try
         {
             member = await _runner.StartMemberAsync(settings, transport, joiner,
-                data => guard.Check(data.StoredPeerUrls, options.PeerListenUrls), identified: null, cancellation)
+                stored => guard.Check(stored, options.PeerListenUrls), identified: null, cancellation)
                 .ConfigureAwait(false);
         }
         catch (Exception error)

@@ -2,6 +2,7 @@ using Quorate.Client.Simulation.Core;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Disks;
 using Quorate.Simulation.Network;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Client.Simulation.Joining;
 
@@ -27,6 +28,9 @@ internal sealed class JoiningNemesis
     }
 
     public bool HasEnded { get; private set; }
+
+    /// <inheritdoc cref="Machine.StartedWithForceFlag"/>
+    public Action<Member>? StartedWithForceFlag { get; init; }
 
     private World World => _site.World;
 
@@ -194,6 +198,7 @@ internal sealed class JoiningNemesis
     {
         LoseDisk(machine, downtime);
         machine.KeepsForceFlag = true;
+        machine.StartedWithForceFlag = StartedWithForceFlag;
         machine.RefusedForceFlag = () =>
         {
             _site.Count("refused force flags");

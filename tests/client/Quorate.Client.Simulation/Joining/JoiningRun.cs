@@ -1,5 +1,9 @@
 using Quorate.Client.Simulation.Core;
+using Quorate.Raft.Log;
+using Quorate.Raft.Messages;
+using Quorate.Replication.Membership;
 using Quorate.Simulation.Cluster;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Client.Simulation.Joining;
 
@@ -15,6 +19,8 @@ internal sealed class JoiningRun : IRun
     private static readonly TimeSpan s_checkInterval = TimeSpan.FromMilliseconds(250);
     private static readonly TimeSpan s_timeToReport = TimeSpan.FromSeconds(6);
     private static readonly TimeSpan s_recovery = TimeSpan.FromSeconds(120);
+
+    private static readonly Finding s_failedOver = new("a forgotten flag has taken a pair over", "");
 
     private readonly Site _site;
     private readonly MembershipRules _rules;
@@ -32,7 +38,7 @@ internal sealed class JoiningRun : IRun
         World.Write($"seed {seed}", _site.ToString());
         _rules = new MembershipRules(_site);
         _writes = new Writes(_site);
-        _nemesis = new JoiningNemesis(_site, _rules);
+        _nemesis = new JoiningNemesis(_site, _rules) { StartedWithForceFlag = EndIfFailedOver };
         _operator = new Operator(_site, _rules, _nemesis);
     }
 
@@ -44,6 +50,41 @@ internal sealed class JoiningRun : IRun
     private IEnumerable<Machine> Staying => _site.Staying;
 
     public async Task RunAsync()
+    {
+        try
+        {
+            await RunOneClusterAsync();
+        }
+        catch (Finding end) when (end == s_failedOver)
+        {
+            _site.Count("failovers of pairs");
+        }
+    }
+
+    public void Dispose()
+    {
+        _site.Etcd.Stop();
+        _stop.Cancel();
+        _stop.Dispose();
+    }
+
+    /// <summary>
+    /// A forgotten flag may make one of two voters a new cluster. It must have every acknowledged write then. The run ends there,
+    /// because its other rules are those of one cluster.
+    /// </summary>
+    private void EndIfFailedOver(Member member)
+    {
+        RaftLog log = member.Loop.Node.LogEntries;
+        Entry[] pending =
+            log.LastIndex > member.AppliedIndex ? log.Slice(member.AppliedIndex + 1, log.LastIndex, ulong.MaxValue) : [];
+        if (member.Lineage is { Origin: LineageOrigin.Recovered } && pending is [.., { Type: EntryType.ConfChange } last]
+            && RaftWire.DecodeConfChange(last.Data).Type == ConfChangeType.RemoveNode)
+        {
+            World.Report(_writes.FindLost(member, pending) ?? s_failedOver);
+        }
+    }
+
+    private async Task RunOneClusterAsync()
     {
         World.Begin("nemesis", _nemesis.RunAsync);
         World.Begin("operator", () => _operator.RunAsync(_stop.Token));
@@ -65,13 +106,6 @@ internal sealed class JoiningRun : IRun
         await AwaitAsync(() => FindUnfinished()
             ?? Staying.Select(_writes.FindLost).FirstOrDefault(finding => finding is not null));
         await CheckVerdictAsync();
-    }
-
-    public void Dispose()
-    {
-        _site.Etcd.Stop();
-        _stop.Cancel();
-        _stop.Dispose();
     }
 
     /// <summary>

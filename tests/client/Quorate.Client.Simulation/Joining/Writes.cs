@@ -1,8 +1,11 @@
 using Google.Protobuf;
 using Quorate.Client.Simulation.Core;
 using Quorate.Protocol;
+using Quorate.Raft.Messages;
+using Quorate.Replication.Membership;
 using Quorate.Simulation.Clients;
 using Quorate.Simulation.Cluster;
+using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Client.Simulation.Joining;
 
@@ -21,12 +24,18 @@ internal sealed class Writes(Site site)
 
     public void Stop() => _isWriting = false;
 
-    public Finding? FindLost(Machine machine)
+    public Finding? FindLost(Machine machine) => FindLost(machine.Member!, []);
+
+    /// <param name="pending">Committed entries that the member has not applied yet.</param>
+    public Finding? FindLost(Member member, Entry[] pending)
     {
         var all = new RangeRequest { Key = ByteString.CopyFrom(0), RangeEnd = ByteString.CopyFrom(0) };
-        using Mvcc.RangeResult state = machine.Member!.Keyspace.Range(all);
-        return Acknowledged.Except(state.ToResponse().Kvs.Select(pair => pair.Key.ToStringUtf8())).FirstOrDefault() is { } key
-            ? new Finding("an acknowledged write is lost", $"{machine.Name} lacks {key}")
+        using Mvcc.RangeResult state = member.Keyspace.Range(all);
+        IEnumerable<ByteString> keys = pending.Where(entry => entry.Type == EntryType.Normal)
+            .Select(entry => EntryPayload.Parse(entry.Data)?.Put?.Key).OfType<ByteString>()
+            .Concat(state.ToResponse().Kvs.Select(pair => pair.Key));
+        return Acknowledged.Except(keys.Select(each => each.ToStringUtf8())).FirstOrDefault() is { } key
+            ? new Finding("an acknowledged write is lost", $"{member.Options.Name} lacks {key}")
             : null;
     }
 

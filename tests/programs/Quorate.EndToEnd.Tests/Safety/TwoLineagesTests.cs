@@ -123,6 +123,25 @@ public sealed class TwoLineagesTests
         Assert.DoesNotContain("ready to serve", cluster.Members[2].Program!.Output, StringComparison.Ordinal);
     }
 
+    /// <summary>Each has its peer port open before it looks for the other, so at least one of them finds the other.</summary>
+    [Fact]
+    public async Task Both_members_of_a_pair_with_a_leftover_force_flag_do_not_force_when_they_start_together()
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd]);
+        await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", "key", "value");
+        await Task.WhenAll(cluster.Members.Select(member => member.Program!.StopAsync()));
+        foreach (ClusterMember member in cluster.Members)
+        {
+            await File.WriteAllTextAsync($"{member.DataDirectory}/member/forced", "set at the last start\n");
+            member.ExtraArguments.Add("--force-new-cluster");
+        }
+
+        cluster.Members.ForEach(member => member.Restart());
+
+        Assert.Equal(1, await await Task.WhenAny(cluster.Members.Select(member => member.Program!.ExitAsync())));
+        Assert.Contains(cluster.Members, member => member.Program!.Output.Contains("member/forced", StringComparison.Ordinal));
+    }
+
     /// <summary>
     /// One of three members is restarted with --force-new-cluster. The other two must exit when they are restarted. Otherwise
     /// they would form a quorum and serve the old data alongside the recovered cluster.
@@ -137,10 +156,6 @@ public sealed class TwoLineagesTests
         await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", "key", "value");
         await Ctl.To(cluster.Members[0]).RunAsync("member", "add", "typo", $"--peer-urls={Host.Loopback().PeerUrl}", LongTimeout);
         await cluster.Members[0].KillAsync();
-        cluster.Members[0].Restart();
-        Assert.Equal(1, await cluster.Members[0].Program!.ExitAsync());
-        Assert.Contains("member/forced", cluster.Members[0].Program!.Output, StringComparison.Ordinal);
-        File.Delete($"{cluster.Members[0].DataDirectory}/member/forced");
         cluster.Members[0].Restart();
         await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", "key", "value");
 

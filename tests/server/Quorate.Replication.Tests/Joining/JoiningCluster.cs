@@ -59,12 +59,13 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
     /// <param name="settings">Null to use the first three machines as the --join URLs.</param>
     public Task<Member> Start(VirtualMember machine, JoinSettings? settings = null, MemberRunner? runner = null)
     {
+        machine.Listens = true;
         runner ??= new MemberRunner(cluster.Time);
         settings ??= new JoinSettings([.. cluster.Machines.Take(3).Select(each => each.ClientUrl)]);
         var options = machine.Options(joins: false) with { Random = new Random(++_starts) };
         Joiner joiner = _joiners[machine] =
             new Joiner(settings, options, new Network(this, machine, options.PeerUrls), machine) { SpentId = runner.SpentId };
-        return runner.StartMemberAsync(options, machine, joiner, inspect: null, machine.Attach, CancellationToken.None);
+        return runner.StartMemberAsync(options, machine, joiner, checkPeerUrls: null, machine.Attach, CancellationToken.None);
     }
 
     /// <summary>Runs a machine as the program does, which may start its member several times.</summary>

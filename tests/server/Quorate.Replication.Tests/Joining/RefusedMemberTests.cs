@@ -1,4 +1,5 @@
 using Quorate.Replication.Joining;
+using Quorate.Replication.Restarting;
 using Quorate.Replication.Running;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
@@ -253,10 +254,10 @@ public sealed class RefusedMemberTests
         _cluster.Machines[1..].ForEach(machine => machine.ImitatesGo = true);
         _cluster[0].Stop();
         _cluster.RunFor(TimeSpan.FromSeconds(5));
-        using (var recovery = new MemberFactory(_cluster[0].Options(joins: false) with { ForceNewCluster = true }, _cluster[0]))
-        {
-            _cluster.Wait(recovery.OpenAsync(CancellationToken.None));
-        }
+        MemberOptions forcing = _cluster[0].Options(joins: false) with { ForceNewCluster = true };
+        _cluster[0].Attach(_cluster.Wait(new MemberStart(forcing, _cluster[0]).RunAsync(CancellationToken.None)));
+        Assert.Equal(3, _cluster[0].Running.Cluster.Members.Count);
+        _cluster[0].Crash();
 
         _joining.AssertRefused(_cluster[0]);
     }

@@ -30,7 +30,7 @@ public sealed class ForgottenForceFlagTests
         BootstrapException refusal =
             Assert.Throws<BootstrapException>(usesJoin ? () => new JoiningCluster(_cluster).Join(First) : () => First.Start());
 
-        Assert.Equal(ForceFlagGuard.Refusal, refusal.Message);
+        Assert.Equal(StartRefusals.SpentFlag, refusal.Message);
         Assert.Contains($"delete {Marker}", refusal.Advice, StringComparison.Ordinal);
         _cluster.Machines[1..].ForEach(machine => machine.Start());
         Restart(forces: false);
@@ -64,7 +64,7 @@ public sealed class ForgottenForceFlagTests
         Grow(forces: true);
         _cluster[2].Stop();
 
-        Assert.Equal(ForceFlagGuard.Refusal, Assert.Throws<BootstrapException>(() => _cluster[2].Start()).Message);
+        Assert.Equal(StartRefusals.SpentFlag, Assert.Throws<BootstrapException>(() => _cluster[2].Start()).Message);
     }
 
     [Fact]
@@ -122,7 +122,7 @@ public sealed class ForgottenForceFlagTests
         Assert.Throws<BootstrapException>(() => Restart(forces: false));
         files.Move($"{log}.away", log);
 
-        Assert.Equal(ForceFlagGuard.Refusal, Assert.Throws<BootstrapException>(() => Restart(forces: true)).Message);
+        Assert.Equal(StartRefusals.SpentFlag, Assert.Throws<BootstrapException>(() => Restart(forces: true)).Message);
     }
 
     private void Restart(bool forces)

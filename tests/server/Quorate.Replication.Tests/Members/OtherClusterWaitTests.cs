@@ -1,3 +1,4 @@
+using Quorate.Replication.Restarting;
 using Quorate.Replication.Running;
 
 namespace Quorate.Replication.Tests.Members;
@@ -44,7 +45,7 @@ public sealed class OtherClusterWaitTests
         VirtualMember added = _cluster.AddMachine("b");
         _cluster.Wait(_cluster[0].Running.AddMemberAsync([added.PeerUrl], isLearner: true, CancellationToken.None));
 
-        Task<Member> start = Member.StartAsync(added.Options(joins: false), added, CancellationToken.None);
+        Task<Member> start = new MemberStart(added.Options(joins: false), added).RunAsync(default);
         _cluster.RunFor(s_long);
 
         Assert.False(start.IsCompleted);
@@ -92,6 +93,6 @@ public sealed class OtherClusterWaitTests
     private Task<Member>[] ScaleUp()
     {
         VirtualMember[] added = [_cluster.AddMachine("b"), _cluster.AddMachine("c")];
-        return [.. added.Select(machine => Member.StartAsync(machine.Options(joins: false), machine, CancellationToken.None))];
+        return [.. added.Select(machine => new MemberStart(machine.Options(joins: false), machine).RunAsync(default))];
     }
 }

@@ -1,4 +1,5 @@
 using Quorate.Replication;
+using Quorate.Replication.Restarting;
 using Quorate.Server.Peers;
 using RunningMember = Quorate.Replication.Running.Member;
 
@@ -36,9 +37,9 @@ public sealed class EarlyEndTests
         };
         try
         {
-            RunningMember member = await RunningMember.StartAsync(options,
-                new PeerTransport(new SocketsHttpHandler(), TimeProvider.System), CancellationToken.None,
-                made => starting = made);
+            var transport = new PeerTransport(new SocketsHttpHandler(), TimeProvider.System);
+            RunningMember member =
+                await new MemberStart(options, transport) { Identified = made => starting = made }.RunAsync(default);
 
             Assert.Equal("removed", await member.Stopped.WaitAsync(TimeSpan.FromSeconds(60)));
             Assert.False(wasEnding);

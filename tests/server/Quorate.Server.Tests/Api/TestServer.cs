@@ -10,6 +10,7 @@ using Quorate.Http.Tls;
 using Quorate.Protocol;
 using Quorate.Protocol.Transport;
 using Quorate.Replication;
+using Quorate.Replication.Restarting;
 using Quorate.Replication.Running;
 using Quorate.Server.Api;
 using Quorate.Server.Api.Calls;
@@ -97,8 +98,8 @@ internal sealed class TestServer : IAsyncDisposable
             },
         };
         options = adjust?.Invoke(options) ?? options;
-        RunningMember member = await RunningMember.StartAsync(options,
-            new PeerTransport(new SocketsHttpHandler(), TimeProvider.System), CancellationToken.None);
+        RunningMember member = await new MemberStart(options, new PeerTransport(new SocketsHttpHandler(), TimeProvider.System))
+            .RunAsync(CancellationToken.None);
         await member.Ready.WaitAsync(TimeSpan.FromSeconds(60));
         Assert.True(SpinWait.SpinUntil(() => member.Cluster.Version is not null, TimeSpan.FromSeconds(60)));
         options.Metrics.Attach(member);

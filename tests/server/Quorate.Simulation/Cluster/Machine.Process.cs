@@ -49,7 +49,7 @@ internal sealed partial class Machine
         {
             EndByFault(error);
         }
-        catch (BootstrapException error) when (error.Message == ForceFlagGuard.Refusal)
+        catch (BootstrapException error) when (error.Message == StartRefusals.SpentFlag)
         {
             _cluster.Trace.Mark(Number, $"refuses to start: {error.Message}", "!");
 

@@ -27,6 +27,9 @@ internal sealed partial class Machine
     /// <summary>Called when a start is refused because the start before had the flag too.</summary>
     public Action? RefusedForceFlag { get; set; }
 
+    /// <summary>Called with each member of a process that has the flag, before that member does anything.</summary>
+    public Action<Quorate.Replication.Running.Member>? StartedWithForceFlag { get; set; }
+
     /// <summary>Restores a snapshot to the empty disk, for a cluster of these machines, and simulates a power loss.</summary>
     /// <param name="all">If this machine is not among them, it takes the place of the first.</param>
     /// <param name="bump">What the restore adds to the revision.</param>

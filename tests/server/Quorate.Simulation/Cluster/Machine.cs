@@ -242,6 +242,11 @@ internal sealed partial class Machine
     private void Identified(Member member)
     {
         (_member, ForcesNewCluster) = (member, false);
+        if (_wasStartedToForce)
+        {
+            StartedWithForceFlag?.Invoke(member);
+        }
+
         if (IsWiped)
         {
             return;

@@ -23,7 +23,7 @@ internal sealed class DivergenceHandler(MemberContext local)
     /// </summary>
     public void Recall()
     {
-        if (_fences.RecallDivergence(local.IsRestart) is { } reason)
+        if (_fences.RecallDivergence(local.StartKind) is { } reason)
         {
             Announce(reason);
         }

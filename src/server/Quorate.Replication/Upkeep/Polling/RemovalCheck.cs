@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Context;
+using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 using Quorate.Replication.Starting;
@@ -69,7 +70,7 @@ internal sealed class RemovalCheck(MemberContext local)
     {
         // Ignore reports while this member carries out a forced recovery. Its former peers stay connected until their removals
         // are applied, and what they say about the old cluster no longer applies.
-        bool isRecovering = local.Options.ForceNewCluster && !local.IsReady;
+        bool isRecovering = local.StartKind == StartKind.Force && !local.IsReady;
         if (local.Lifetime.IsRemoved || isRecovering || !_checking.TryAdd(reporter, true))
         {
             return;
@@ -78,7 +79,14 @@ internal sealed class RemovalCheck(MemberContext local)
         try
         {
             bool isConfirmed = await IsConfirmedAsync(reporter, local.Ending).ConfigureAwait(false);
-            await (isConfirmed ? EndAsync(TimeSpan.Zero) : _time.PauseAsync(s_retryInterval, local.Ending)).ConfigureAwait(false);
+            if (isConfirmed)
+            {
+                await EndAsync(TimeSpan.Zero).ConfigureAwait(false);
+            }
+            else
+            {
+                await _time.PauseAsync(s_retryInterval, local.Ending).ConfigureAwait(false);
+            }
         }
         finally
         {

@@ -8,7 +8,7 @@ internal sealed class StartFlagCheck(MemberContext local)
 {
     private readonly MemberOptions _options = local.Options;
 
-    private bool HasForgottenForceFlag => _options.HasForceFlag && local.Cluster.Members.Count > 1;
+    private bool HasForgottenForceFlag => _options.ForceNewCluster && local.Cluster.Members.Count > 1;
 
     /// <summary>If the listed hosts were started in the same way, each leads its own cluster, and all look healthy.</summary>
     private bool IgnoresItsList => _options.InitialCluster.Count > 1 && local.Cluster is { Members.Count: 1, Removed.Count: 0 };
@@ -23,8 +23,8 @@ internal sealed class StartFlagCheck(MemberContext local)
     private void Report(string check, Func<bool> holds, Func<string> describe) =>
         local.Findings.Report(check, holds() ? [new Concern(ConcernKind.Other, local.Id, describe())] : [], _ => holds());
 
-    private string DescribeForceFlag() => $"{_options.Name} runs with --force-new-cluster and has peers, so it will refuse its "
-        + "next start with that flag. Remove the flag from its settings, and restart it";
+    private string DescribeForceFlag() => $"{_options.Name} runs with --force-new-cluster and has peers, so its next start "
+        + "with that flag is refused, or drops them. Remove the flag from its settings, and restart it";
 
     private string DescribeIgnoredList() => local.Lineage is { Origin: LineageOrigin.Restored }
         ? $"{_options.Name} was restored as a cluster of one, but its --initial-cluster names other members. If they were "

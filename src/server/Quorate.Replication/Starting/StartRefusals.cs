@@ -1,0 +1,61 @@
+using Quorate.Replication.Context;
+using Quorate.Replication.Lifecycle;
+using Quorate.Replication.Membership;
+using Quorate.Storage.Wal;
+
+namespace Quorate.Replication.Starting;
+
+/// <summary>The errors for the refusals of <see cref="StartRules"/>, each with its remedy.</summary>
+internal sealed class StartRefusals(MemberOptions options, MemberLogger log)
+{
+    public const string SpentFlag = "--force-new-cluster was already set at the last start, and this member has peers now";
+
+    private string Remedy => StartErrors.RemedyForLostData(options);
+
+    /// <summary>Returns null if the decision is no refusal.</summary>
+    /// <param name="stored">Null before the data is open, when only a fence can refuse the start.</param>
+    public BootstrapException? Find(StartKind kind, StoredState? stored) => kind switch
+    {
+        StartKind.RefuseFenced => DescribeFence(),
+        StartKind.RefuseNewerVersion => stored!.Version.Refuse(options.CompatVersion, log),
+        StartKind.RefuseV2Keys => new(V2DataDetector.Refusal($"the data directory {options.DataDirectory}")),
+        StartKind.RefuseUnconfirmedMembers => new(
+            $"{DescribeLoss(SnapshotPathOf(stored!.Start))}, and the database may list other members than it does; if it cannot "
+            + $"be put back, {Remedy}"),
+        StartKind.RefuseLostLogEnd => new(
+            $"the log {options.LogDirectory} ends at index {stored!.LastIndex}, but the database {options.DatabasePath} has the "
+            + $"effects of entries up to {stored.DatabaseIndex}: the end of the log is lost; {Remedy}"),
+        StartKind.RefuseFormerMembers => DescribeFormerMembers(stored!.FormerMembers),
+        StartKind.RefuseSpentFlag => new(SpentFlag)
+        {
+            Advice = "remove --force-new-cluster from the flags, the environment or the configuration file, and start this "
+                + "member again. Its data is unchanged. Forcing would drop the other members, and the writes that only they "
+                + $"have. To do that on purpose, delete {options.Record.Forced.Path}, and start with the flag",
+        },
+        StartKind.RefuseForcingRemoved => new(
+            "--force-new-cluster cannot continue a log that removes this member. To make a cluster of its data in a new "
+            + $"directory, run `etcdutl recover {options.DataDirectory}"
+            + (string.IsNullOrEmpty(options.WalDirectory) ? "`" : $" --wal-dir={options.WalDirectory}`")),
+        _ => null,
+    };
+
+    public static string DescribeLoss(string file) => $"the snapshot file {file} is missing, damaged or unreadable";
+
+    private static BootstrapException DescribeFormerMembers(ClusterMember[] former) =>
+        new($"the database lists members that are not in Raft's configuration: {string.Join(", ", former.Select(m => m.Label))}")
+        {
+            Advice = "a restore with the tools of etcd 3.4 leaves such members behind. Quorate would count them as voters, and "
+                + "the cluster could lose its quorum. The data is unchanged. Start this member with its previous program, run "
+                + string.Join(", ", former.Select(member => $"`etcdctl member remove {member.HexId}`"))
+                + ", and then switch it to Quorate",
+        };
+
+    private string SnapshotPathOf(WalSnapshot start) =>
+        new SnapshotFiles(options.Files, options.SnapshotDirectory).PathOf(start.Term, start.Index);
+
+    private BootstrapException DescribeFence()
+    {
+        (string advice, string? error) = options.Record.Lineage.ReadFence() ?? default;
+        return new BootstrapException(string.IsNullOrEmpty(error) ? StartErrors.SecondCluster : error) { Advice = advice };
+    }
+}
