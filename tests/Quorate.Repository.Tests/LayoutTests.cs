@@ -19,6 +19,24 @@ public sealed class LayoutTests
     public void Conditional_expressions_are_not_nested() =>
         AssertNone(Checkout.Sources.SelectMany(StyleRules.FindNestedConditionals));
 
+    [Theory]
+    [InlineData("Raft")]
+    [InlineData("Auth")]
+    [InlineData("Storage/Wal")]
+    [InlineData("Replication/Starting", "Replication/Restarting", "Replication/Lifecycle", "Replication/Joining")]
+    [InlineData("Replication/Membership", "Replication/Spares", "Replication/Recovering", "Replication/Upkeep/Corruption")]
+    [InlineData("Server/Api/Calls")]
+    [InlineData("Backup/Restore", "Backup/Recovery")]
+    public void Code_that_decides_on_data_identity_or_access_hides_no_if_in_an_assignment(params string[] folders)
+    {
+        foreach (string prefix in folders.Select(folder => $"src/server/Quorate.{folder}/"))
+        {
+            SourceFile[] files = [.. Checkout.Sources.Where(file => file.Path.StartsWith(prefix, StringComparison.Ordinal))];
+            Assert.NotEmpty(files);
+            AssertNone(files.SelectMany(StyleRules.FindHiddenIfs));
+        }
+    }
+
     /// <summary>On Unix, the methods of .NET return normally even if the disk has refused the data.</summary>
     [Fact]
     public void Files_are_synced_only_through_FileSync() => Assert.Equal(["src/common/Quorate.Diagnostics/Files/FileSync.cs"],
@@ -68,6 +86,14 @@ public sealed class LayoutTests
     [InlineData("x = F(a ? 1 : 2, b ? 3 : 4);", 0)]
     public void The_style_check_reports_a_nested_conditional_expression(string code, int count) =>
         Assert.Equal(count, StyleRules.FindNestedConditionals(new("p/A.cs", code)).Count());
+
+    [Theory]
+    [InlineData("x = a ? 1 : x;", 1)]
+    [InlineData("x.Y = a ? x.Y : 1;", 1)]
+    [InlineData("x = a ? x + 1 : 0;", 0)]
+    [InlineData("y = y with { X = a ? X : 1 };", 0)]
+    public void The_style_check_reports_an_assignment_that_hides_an_if(string code, int count) =>
+        Assert.Equal(count, StyleRules.FindHiddenIfs(new("p/A.cs", code)).Count());
 
     [Fact]
     public void The_style_check_reports_two_fields_in_one_declaration() =>

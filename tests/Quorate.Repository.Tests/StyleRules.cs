@@ -28,6 +28,13 @@ internal static class StyleRules
             node.Ancestors().First(parent => parent is not ParenthesizedExpressionSyntax) is ConditionalExpressionSyntax)
         .Select(file.Locate);
 
+    /// <summary>Finds assignments like <c>x = c ? y : x</c>, which hide an if statement.</summary>
+    public static IEnumerable<string> FindHiddenIfs(SourceFile file) => file.Syntax.DescendantNodes()
+        .OfType<AssignmentExpressionSyntax>()
+        .Where(node => node.Parent is not InitializerExpressionSyntax && node.Right is ConditionalExpressionSyntax choice
+            && new[] { choice.WhenTrue, choice.WhenFalse }.Any(branch => SyntaxFactory.AreEquivalent(node.Left, branch)))
+        .Select(file.Locate);
+
     /// <summary>The order of `dotnet format`: System first, then by name. No analyzer checks it.</summary>
     public static IEnumerable<string> FindUnsortedImports(SourceFile file)
     {

@@ -71,7 +71,10 @@ public partial class EtcdClient
             }
             finally
             {
-                await (isValid ? default : watch.DisposeAsync()).ConfigureAwait(false);
+                if (!isValid)
+                {
+                    await watch.DisposeAsync().ConfigureAwait(false);
+                }
             }
 
             if (isValid)

@@ -82,7 +82,11 @@ internal sealed partial class RaftNode
         }
 
         _pendingConfIndex = _log.LastIndex + 1;
-        _ownRemoval = RemovesThis(changes) ? _pendingConfIndex : _ownRemoval;
+        if (RemovesThis(changes))
+        {
+            _ownRemoval = _pendingConfIndex;
+        }
+
         return true;
     }
 

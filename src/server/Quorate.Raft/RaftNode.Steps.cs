@@ -138,7 +138,11 @@ internal sealed partial class RaftNode
             {
                 Log($"{DescribeLog()} ignored {DescribeRequest(message)}: lease is not expired "
                     + $"(remaining ticks: {_options.ElectionTick - _electionElapsed})");
-                _ignoredPreVote = message.Type == MessageType.PreVote ? message : _ignoredPreVote;
+                if (message.Type == MessageType.PreVote)
+                {
+                    _ignoredPreVote = message;
+                }
+
                 return false;
             }
         }

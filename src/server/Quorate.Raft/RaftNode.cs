@@ -158,7 +158,11 @@ internal sealed partial class RaftNode
         if (IsPromotable)
         {
             _electionElapsed = 0;
-            _abandonedTerm = Role == RaftRole.Candidate ? _term : _abandonedTerm;
+            if (Role == RaftRole.Candidate)
+            {
+                _abandonedTerm = _term;
+            }
+
             Campaign();
         }
     }
@@ -260,7 +264,11 @@ internal sealed partial class RaftNode
     {
         SelfResponses own = _selfResponses.Dequeue();
         _stalledTicks = 0;
-        _lastSyncTicks = append.MustSync ? _ticks - own.SinceTick : _lastSyncTicks;
+        if (append.MustSync)
+        {
+            _lastSyncTicks = _ticks - own.SinceTick;
+        }
+
         _log.Appended(append.Id);
         if (append.MustSync && _log.CommitIsDurable(own.Commit) && Role == RaftRole.Leader)
         {
@@ -343,7 +351,11 @@ internal sealed partial class RaftNode
 
     private void Add(List<Message> messages, Message message)
     {
-        message.From = message.From == 0 ? Id : message.From;
+        if (message.From == 0)
+        {
+            message.From = Id;
+        }
+
         if (message.Term == 0 && message.Type is not (MessageType.Prop or MessageType.ReadIndex))
         {
             message.Term = _term;

@@ -73,7 +73,11 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
         using Lock.Scope changing = _gate.EnterScope();
         Sweep();
         Queue<Entry> own = CollectionsMarshal.GetValueRefOrAddDefault(_byUser, user, out _) ??= [];
-        _longest = own.Count >= _longest.Count ? own : _longest;
+        if (own.Count >= _longest.Count)
+        {
+            _longest = own;
+        }
+
         if ((long)_count * TokenSize >= maxBytes?.Invoke())
         {
             Evict(_longest);
@@ -213,7 +217,11 @@ internal sealed class SimpleTokens(TimeProvider time, TimeSpan ttl, Func<long>? 
                 }
             }
 
-            _longest = queue.Count > _longest.Count ? queue : _longest;
+            if (queue.Count > _longest.Count)
+            {
+                _longest = queue;
+            }
+
             if (queue.Count == 0)
             {
                 _byUser.Remove(user);

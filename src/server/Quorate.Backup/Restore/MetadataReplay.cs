@@ -109,7 +109,11 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
 
         if (IsByPoint(state.Read))
         {
-            _wanted = state.Read.Steady >= (_wanted?.Read?.Steady ?? 0) ? state : _wanted;
+            if (state.Read.Steady >= (_wanted?.Read?.Steady ?? 0))
+            {
+                _wanted = state;
+            }
+
             _copy = record.Accounts ?? _copy;
         }
         else if (record.Accounts is null)
@@ -118,7 +122,11 @@ internal sealed class MetadataReplay(RestorePoint point, Record? info)
         }
         else if (!_isPastCopy)
         {
-            _copy = !HasWantedAccounts && HaveSameAccounts(state, _wanted) ? record.Accounts : _copy;
+            if (!HasWantedAccounts && HaveSameAccounts(state, _wanted))
+            {
+                _copy = record.Accounts;
+            }
+
             _isPastCopy = true;
         }
     }

@@ -43,7 +43,11 @@ internal static class PointInTimeSearch
         // If no segment covers the time, it may fall into a pause between two runs of the backup, which shows as a gap between
         // two segments of one series. That series covers the pause, even if a later series seems to end earlier because the clock
         // was set back.
-        covering = covering.Count > 0 ? covering : gaps.FindAll(gap => IsPause(gap.History.Segments, gap.Index));
+        if (covering.Count == 0)
+        {
+            covering = gaps.FindAll(gap => IsPause(gap.History.Segments, gap.Index));
+        }
+
         if (covering.Count == 0 && histories.Where(each => each.Number >= (before?.History.Number ?? 0))
             .Select(each => FindBaseWithoutSegments(each, time)).LastOrDefault(point => point is not null) is { } alone)
         {
@@ -153,7 +157,11 @@ internal static class PointInTimeSearch
                     // clock stands still between two runs, so without this limit a reading of users at the start of the later run
                     // could count as made before the point.
                     long limit = BackupTime.Of(record).Steady - (record.Time > time ? 1 : 0);
-                    point = record.Head is null ? point : point with { Steady = Math.Min(point.Steady, limit) };
+                    if (record.Head is not null)
+                    {
+                        point = point with { Steady = Math.Min(point.Steady, limit) };
+                    }
+
                     found ??= revision > point.Revision ? WithNextChange(point, record, time) : null;
                 }
 

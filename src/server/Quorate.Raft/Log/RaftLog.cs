@@ -216,8 +216,8 @@ internal sealed class RaftLog
     /// </summary>
     public bool CommitIsDurable(ulong index)
     {
-        int settled = _changes.FindIndex(change => change > index);
-        settled = settled < 0 ? _changes.Count : settled;
+        int firstLater = _changes.FindIndex(change => change > index);
+        int settled = firstLater < 0 ? _changes.Count : firstLater;
         _changes.RemoveRange(0, settled);
         return settled > 0;
     }

@@ -59,8 +59,16 @@ internal sealed class JoinRetryLoop(MemberOptions options, MemberLogger log)
             catch (JoinWaitException wait)
             {
                 cancellation.ThrowIfCancellationRequested();
-                _reason = _reason.Remedy == wait.Remedy ? _reason : (wait.Remedy, _time.GetTimestamp());
-                longest = wait.IsSpare ? s_sparePause : longest;
+                if (_reason.Remedy != wait.Remedy)
+                {
+                    _reason = (wait.Remedy, _time.GetTimestamp());
+                }
+
+                if (wait.IsSpare)
+                {
+                    longest = s_sparePause;
+                }
+
                 Log(wait, _time.GetElapsedTime(since));
                 Stuck(wait.Remedy is not null && _time.GetElapsedTime(_reason.Since) >= s_lastingTime ? wait : null);
             }

@@ -35,7 +35,11 @@ internal sealed class PostJoinReconciler(JoinSettings settings, Member member, I
     private async Task<bool> StepAsync()
     {
         bool isReady = member.IsReady;
-        await (isReady ? admitted : Task.CompletedTask).ConfigureAwait(false);
+        if (isReady)
+        {
+            await admitted.ConfigureAwait(false);
+        }
+
         if (member.Failure is not null)
         {
             await member.Stopped.ConfigureAwait(false);

@@ -101,7 +101,12 @@ internal sealed class RivalHosts(JoinSettings settings, MemberOptions options, I
         string place = isOwnName && endpoint.Address is not null ? endpoint.Url : endpoint.Address ?? "";
 
         // A voter that was asked besides the hosts of --join is recorded as one behind the first of them.
-        (string url, place) = settings.Urls.Contains(endpoint.Url) ? (endpoint.Url, place) : (settings.Urls[0], endpoint.Url);
+        string url = endpoint.Url;
+        if (!settings.Urls.Contains(url))
+        {
+            (url, place) = (settings.Urls[0], endpoint.Url);
+        }
+
         return cluster.Members.Where(member => !isMember && !member.IsLearner && !member.IsAtAnyOf(options.PeerUrls))
             .Where(voter => voter.HasPublished)
             .Select(voter => Exclusive(voter).FirstOrDefault(each => JoinEndpoint.Parse(each) is not null)

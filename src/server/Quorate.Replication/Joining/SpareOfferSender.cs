@@ -137,7 +137,11 @@ internal sealed class SpareOfferSender(JoinSettings settings, MemberOptions opti
         }
 
         bool isNeedless = decision is null or { Outcome: Decision.NoPlace };
-        _needlessSince = isNeedless ? _needlessSince ?? options.Time.GetTimestamp() : _needlessSince;
+        if (isNeedless)
+        {
+            _needlessSince ??= options.Time.GetTimestamp();
+        }
+
         return decision switch
         {
             { Outcome: Decision.Changed } => true,

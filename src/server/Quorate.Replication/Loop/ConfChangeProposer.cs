@@ -128,7 +128,12 @@ internal sealed class ConfChangeProposer(MemberContext local, RaftNode node, ILo
     public bool TryTakeRefusal(Message message)
     {
         bool isRefusal = message is { Type: MessageType.ReadIndexResp, Reject: true } && message.RejectHint == _underWay?.Id;
-        (_refusal, _attempts) = isRefusal ? (message, _attempts - 1) : (_refusal, _attempts);
+        if (isRefusal)
+        {
+            _refusal = message;
+            _attempts--;
+        }
+
         return isRefusal;
     }
 

@@ -49,7 +49,12 @@ internal static class EntryPayload
             }
             else if (ofHeader is null && reader.Is(V2Field, WireType.LengthDelimited))
             {
-                (id, isV2) = (IsMethod(reader.Content) ? id : ReadId(reader.Content) ?? id, true);
+                isV2 = true;
+                if (!IsMethod(reader.Content))
+                {
+                    id = ReadId(reader.Content) ?? id;
+                }
+
                 return true;
             }
         }
@@ -113,7 +118,11 @@ internal static class EntryPayload
         {
             if (reader.Is(V2Field, WireType.LengthDelimited))
             {
-                message = IsMethod(reader.Content) ? message : reader.Content;
+                if (!IsMethod(reader.Content))
+                {
+                    message = reader.Content;
+                }
+
                 break;
             }
         }
@@ -221,7 +230,10 @@ internal static class EntryPayload
         ulong? id = null;
         for (var reader = new WireFieldReader(message); reader.MoveNext();)
         {
-            id = reader.Is(RequestHeader.IDFieldNumber, WireType.Varint) ? reader.Number : id;
+            if (reader.Is(RequestHeader.IDFieldNumber, WireType.Varint))
+            {
+                id = reader.Number;
+            }
         }
 
         return id;

@@ -147,7 +147,12 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
         catch (OperationCanceledException) when (nextLeader.IsCancellationRequested && !cancellation.IsCancellationRequested)
         {
             // A leader that has fallen silent would keep the call waiting, so the next one is asked.
-            return _time.GetElapsedTime(started) < _options.RequestTimeout ? false : throw EtcdErrors.TimedOut;
+            if (_time.GetElapsedTime(started) >= _options.RequestTimeout)
+            {
+                throw EtcdErrors.TimedOut;
+            }
+
+            return false;
         }
         catch (EtcdException error) when (error.Kind == EtcdErrorKind.TimedOut
             && _time.GetElapsedTime(started) < _options.RequestTimeout)

@@ -64,8 +64,11 @@ internal sealed class HandoverCompletion(MemberContext local, SeatChangeProposer
         bool CanGo(ClusterMember voter) => QuorumChangeRules.CheckRemaining(view, voter.Id, IsUp) is null;
         bool isFit = IsUp(successor.Id)
             && up.GetValueOrDefault(successor.Id) is not ({ IsSpare: true } or { IsStarting: true } or { IsApplyStalled: true });
-        _unfit = !isFit && _unfit.Of == (successor.Id, local.State.Term) ? _unfit
-            : ((successor.Id, local.State.Term), local.Options.Time.GetTimestamp());
+        if (isFit || _unfit.Of != (successor.Id, local.State.Term))
+        {
+            _unfit = ((successor.Id, local.State.Term), local.Options.Time.GetTimestamp());
+        }
+
         bool HasFailed() => local.Silence.Of(successor.Id) >= SpareList.Lifetime
             || local.Options.Time.GetElapsedTime(_unfit.Since) >= s_patience;
         if (HasFailed())

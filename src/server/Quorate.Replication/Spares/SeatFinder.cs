@@ -46,8 +46,11 @@ internal sealed class SeatFinder(MemberContext local, ClusterView view, Func<ulo
         // While the operator has paused the spares, they fill no vacancy and replace no silent voter. The exception is a silent
         // voter that is being drained (IsUrgent), because its host is going to be destroyed anyway.
         SeatDecision empty = FindEmpty(spare);
-        empty = isPaused && (empty.Silent is null || !IsUrgent(empty.Silent))
-            ? new SeatDecision(IsFree: false, "the spares are paused") : empty;
+        if (isPaused && (empty.Silent is null || !IsUrgent(empty.Silent)))
+        {
+            empty = new SeatDecision(IsFree: false, "the spares are paused");
+        }
+
         if (empty.IsFree || _voters.Any(voter => voter.Name == spare.Name))
         {
             return empty;

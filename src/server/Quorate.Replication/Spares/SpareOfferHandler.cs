@@ -108,10 +108,13 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer 
             return Wait("there may be a place");
         }
 
-        if (learner is not null)
+        if (learner is not null && seat.IsFree)
         {
-            await (seat.IsFree ? PromoteAsync(view, learner, spare, seat, finder, IsWilling)
-                : changes.RemoveAsync(view, learner, $"it is not needed: {seat.Reason}", () => true)).ConfigureAwait(false);
+            await PromoteAsync(view, learner, spare, seat, finder, IsWilling).ConfigureAwait(false);
+        }
+        else if (learner is not null)
+        {
+            await changes.RemoveAsync(view, learner, $"it is not needed: {seat.Reason}", () => true).ConfigureAwait(false);
         }
         else if (FindBetter(finder, spare, seat, waited) is { } better)
         {
@@ -128,10 +131,18 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer 
         else
         {
             ClusterMember added = members.NewMember([.. spare.PeerUrls], isLearner: true);
-            added = seat.Leaving is null ? added : added with { Id = SeatHandover.IdAfter(view, seat.Leaving.Id, added.Id) };
+            if (seat.Leaving is not null)
+            {
+                added = added with { Id = SeatHandover.IdAfter(view, seat.Leaving.Id, added.Id) };
+            }
+
             await changes.ProposeAsync(view, ConfChangeType.AddLearnerNode, added.Id,
                 LearnerAddition.ContextOf(added, local.Options.MaxLearners), IsWilling).ConfigureAwait(false);
-            _spreads = seat.IsForSpread ? (RecentSpreads + 1, begun) : _spreads;
+            if (seat.IsForSpread)
+            {
+                _spreads = (RecentSpreads + 1, begun);
+            }
+
             local.Changes.Record("MemberAdd", $"added {spare.Name} as a learner, because {seat.Reason}");
             Announce(seat, spare, isCopying: true);
         }

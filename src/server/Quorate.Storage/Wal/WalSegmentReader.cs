@@ -85,7 +85,11 @@ internal sealed class WalSegmentReader(IFile file, bool isLast, uint checksum, l
             throw isLast && IsTorn(record) ? Torn(fault) : Damaged(fault);
         }
 
-        LastBatch = type == WalRecordType.Checksum ? Offset : LastBatch;
+        if (type == WalRecordType.Checksum)
+        {
+            LastBatch = Offset;
+        }
+
         Offset += FrameHeader + record.Length;
         return true;
     }

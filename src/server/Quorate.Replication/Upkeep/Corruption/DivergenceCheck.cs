@@ -49,8 +49,13 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
     /// </summary>
     public void Recall() => _response.Recall();
 
-    public void Start() => Ended = local.Options.DivergenceMode == DivergenceMode.Off ? Ended
-        : local.Supervisor.RunAsync("divergence-check", RunAsync, local.Ending);
+    public void Start()
+    {
+        if (local.Options.DivergenceMode != DivergenceMode.Off)
+        {
+            Ended = local.Supervisor.RunAsync("divergence-check", RunAsync, local.Ending);
+        }
+    }
 
     private async Task RunAsync()
     {
@@ -96,7 +101,11 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
         double intervals = Math.Max(_comparison.HashTime / s_hashTimePerInterval,
             (double)stores.Backend.SizeInUse / local.Options.DivergenceHashBytes);
         bool isHashDue = !isQuick && _time.GetElapsedTime(_lastHash) / _interval >= intervals;
-        _lastHash = isHashDue ? _time.GetTimestamp() : _lastHash;
+        if (isHashDue)
+        {
+            _lastHash = _time.GetTimestamp();
+        }
+
         if (!isQuick && _suspicions.Count == 0)
         {
             // Do not ask the leader for a hash if another Go member can be asked. A Go member applies no writes while it hashes,
@@ -114,8 +123,16 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
         // A comparison of the hashes that were stored at a compaction costs nothing, and postpones the next computed hash. So if
         // compactions are frequent enough, the peers never have to scan their databases.
         bool hasStored = findings.Exists(each => each.StoredHashAgrees is not null);
-        _lastHash = hasStored && _suspicions.Count == 0 ? _time.GetTimestamp() : _lastHash;
-        _quickRoundsLeft = !isQuick && (isHashDue || hasStored) ? MaxQuickRounds : _quickRoundsLeft;
+        if (hasStored && _suspicions.Count == 0)
+        {
+            _lastHash = _time.GetTimestamp();
+        }
+
+        if (!isQuick && (isHashDue || hasStored))
+        {
+            _quickRoundsLeft = MaxQuickRounds;
+        }
+
         findings.ForEach(Count);
         bool isOpen = findings.Exists(each => (each.Differs || each.StoredHashAgrees == false) && !IsConfirmed(each));
         _isQuick = isOpen && _quickRoundsLeft > 0;
@@ -175,7 +192,11 @@ internal sealed class DivergenceCheck(MemberContext local, ReplicatedState store
         foreach (KeyComparisonResult finding in differing.Where(each => !_response.HasWarnedOf(each.Peer.Member.Id)))
         {
             ClusterMember? outsider = isInMajority ? finding.Peer.Member : null;
-            outsider = ofMajority is null ? outsider : local.Cluster.Members.GetValueOrDefault(local.Id);
+            if (ofMajority is not null)
+            {
+                outsider = local.Cluster.Members.GetValueOrDefault(local.Id);
+            }
+
             _response.Warn(finding.Peer.Member, await _comparison.FindBeginningAsync(finding).ConfigureAwait(false), outsider);
         }
     }

@@ -64,16 +64,32 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
         var findings = new List<KeyComparisonResult>();
         long revision = 0;
         KeyHash? own = null;
-        _took = hashes ? (TimeSpan.Zero, _took.Last) : _took;
+        if (hashes)
+        {
+            _took = (TimeSpan.Zero, _took.Last);
+        }
+
         foreach (PeerAnswer peer in peers)
         {
             KeyComparisonResult? finding = await CompareRevisionFreelyAsync(peer).ConfigureAwait(false);
             if (hashes && await ScanAsync(peer, revision).ConfigureAwait(false) is { Answer: var theirs } scan)
             {
-                revision = revision == 0 ? theirs.HashRevision : revision;
-                own = own?.HashRevision == theirs.HashRevision ? own : await HashAsync(theirs.HashRevision).ConfigureAwait(false);
+                if (revision == 0)
+                {
+                    revision = theirs.HashRevision;
+                }
+
+                if (own?.HashRevision != theirs.HashRevision)
+                {
+                    own = await HashAsync(theirs.HashRevision).ConfigureAwait(false);
+                }
+
                 finding = (finding ?? scan) with { Hash = theirs, HashAgrees = theirs.Matches(own) };
-                _lastAgreed = finding.Agrees && peer.RunsGo ? theirs.HashRevision : _lastAgreed;
+                if (finding.Agrees && peer.RunsGo)
+                {
+                    _lastAgreed = theirs.HashRevision;
+                }
+
                 local.Options.Metrics.HashComparisons.Add(finding.HashAgrees is null ? 0 : 1);
                 local.Options.Metrics.HashMismatches.Add(finding.HashAgrees == false ? 1 : 0);
             }
@@ -105,7 +121,14 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
                 break;
             }
 
-            (low, high, agreesAtLow) = agrees ? (middle, high, true) : (low, middle, agreesAtLow);
+            if (agrees)
+            {
+                (low, agreesAtLow) = (middle, true);
+            }
+            else
+            {
+                high = middle;
+            }
         }
 
         if (!agreesAtLow)
@@ -179,7 +202,11 @@ internal sealed class KeyComparison(MemberContext local, ReplicatedState stores,
         }
 
         TimeSpan took = _time.GetElapsedTime(start);
-        _took.Last = took > _took.Last ? took : _took.Last;
+        if (took > _took.Last)
+        {
+            _took.Last = took;
+        }
+
         await reads.WaitAsync(local.Ending).ConfigureAwait(false);
         if (theirs == hashRevision && theirs <= _keyspace.CompactedRevision)
         {

@@ -13,7 +13,11 @@ internal sealed class TxnDeleteRanges
     /// <param name="end">The exclusive end of the deleted range; empty if only the key <c>start</c> is deleted.</param>
     public void Add(ByteString start, ByteString end)
     {
-        end = end.IsEmpty ? ByteString.CopyFrom([.. start.Span, 0]) : end;
+        if (end.IsEmpty)
+        {
+            end = ByteString.CopyFrom([.. start.Span, 0]);
+        }
+
         if (!IsBelow(start, end))
         {
             return;
@@ -22,8 +26,15 @@ internal sealed class TxnDeleteRanges
         int first = FirstEndingAbove(start), last = first;
         for (; last < _ranges.Count && IsBelow(_ranges[last].Start, end); last++)
         {
-            start = IsBelow(_ranges[last].Start, start) ? _ranges[last].Start : start;
-            end = IsBelow(end, _ranges[last].End) ? _ranges[last].End : end;
+            if (IsBelow(_ranges[last].Start, start))
+            {
+                start = _ranges[last].Start;
+            }
+
+            if (IsBelow(end, _ranges[last].End))
+            {
+                end = _ranges[last].End;
+            }
         }
 
         _ranges.RemoveRange(first, last - first);

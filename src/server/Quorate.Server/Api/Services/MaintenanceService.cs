@@ -308,7 +308,10 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
     {
         try
         {
-            await (services.Member.IsLearner ? services.Member.ReadBarrierAsync(cancellation) : default).ConfigureAwait(false);
+            if (services.Member.IsLearner)
+            {
+                await services.Member.ReadBarrierAsync(cancellation).ConfigureAwait(false);
+            }
         }
         catch (EtcdException error) when (error.Kind != EtcdErrorKind.ServerStopped)
         {
