@@ -104,6 +104,19 @@ public sealed class ClusterVerdictTests
         new ClusterVerdict([Member('R', 0)], true, ["NOSPACE", "NOSPACE"]).Concerns
             is [{ Kind: ConcernKind.Alarm, IsFault: true }]);
 
+    [Theory]
+    [InlineData(true, "other words", true)]
+    [InlineData(false, "Keys fill the memory on a member of the previous release", true)]
+    [InlineData(false, "Keys take 80 % of their memory", false)]
+    public void The_advice_for_NOSPACE_follows_what_a_member_reports_of_its_memory(bool isFull, string text, bool blamesMemory)
+    {
+        MemberFinding finding = new Concern(ConcernKind.MemoryLow, 1, text) { IsMemoryFull = isFull }.ToFinding();
+        var verdict = new ClusterVerdict([Member('R', 0).With(new() { Findings = { finding } })], true, ["NOSPACE"]);
+
+        Concern alarm = verdict.Concerns.Single(concern => concern.Kind == ConcernKind.Alarm);
+        Assert.Equal(blamesMemory, alarm.Text.Contains("memory", StringComparison.Ordinal));
+    }
+
     [Fact]
     public void ClusterVerdict_reports_each_finding_of_the_members_once_and_faults_first()
     {

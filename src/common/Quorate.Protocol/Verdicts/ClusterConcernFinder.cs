@@ -28,7 +28,7 @@ internal static class ClusterConcernFinder
                 $"etcdctl member {VerbFor(member)} {Argument(cluster, member)}")));
         Concern[] memory = [.. cluster.Members.SelectMany(member => member.Findings)
             .Where(each => each.Kind == ConcernKind.MemoryLow).DistinctBy(each => each.MemberId)];
-        bool isMemoryFull = memory.Any(each => each.Text.Contains(Concern.FullMemory, StringComparison.Ordinal));
+        bool isMemoryFull = memory.Any(each => each.IsMemoryFull);
         found.AddRange(alarms.Distinct().Select(alarm => OfAlarm(alarm, isMemoryFull)));
         found.AddRange(cluster.Members.SelectMany(member => member.Findings).Distinct()
             .Where(each => each.Kind is not (ConcernKind.SlowLink or ConcernKind.MemoryLow))

@@ -10,9 +10,7 @@ namespace Quorate;
 /// <param name="Command">The shell command that the text recommends; null if there is none.</param>
 public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, string? Command = null)
 {
-    /// <summary>
-    /// A phrase that the text of a <see cref="ConcernKind.MemoryLow"/> contains if full memory is the cause of the NOSPACE alarm.
-    /// </summary>
+    /// <summary>The phrase by which release 0.10.0 sends and recognizes <see cref="IsMemoryFull"/>.</summary>
     internal const string FullMemory = "fill the memory";
 
     /// <summary>
@@ -32,6 +30,9 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
     /// <summary>The kind as metrics and JSON name it, such as "member_down".</summary>
     public string KindName => NameOf(Kind);
 
+    /// <summary>For <see cref="ConcernKind.MemoryLow"/>, whether full memory is the cause of the NOSPACE alarm.</summary>
+    internal bool IsMemoryFull { get; init; }
+
     public override string ToString() => Command is null ? $"{Text}." : $"{Text}: {Command}";
 
     /// <summary>
@@ -39,9 +40,14 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
     /// </summary>
     internal static Concern From(MemberFinding finding) =>
         new(Enum.IsDefined((ConcernKind)finding.Kind) ? (ConcernKind)finding.Kind : ConcernKind.Other, finding.MemberId,
-            finding.Text);
+            finding.Text)
+        {
+            IsMemoryFull = finding.IsMemoryFull
+                || (finding.Kind == (int)ConcernKind.MemoryLow && finding.Text.Contains(FullMemory, StringComparison.Ordinal)),
+        };
 
-    internal MemberFinding ToFinding() => new() { Kind = (int)Kind, MemberId = MemberId, Text = Text };
+    internal MemberFinding ToFinding() =>
+        new() { Kind = (int)Kind, MemberId = MemberId, Text = Text, IsMemoryFull = IsMemoryFull };
 
     internal static string NameOf(ConcernKind kind) => JsonNamingPolicy.SnakeCaseLower.ConvertName(kind.ToString());
 }

@@ -61,7 +61,6 @@ internal static class LocalClusterHealth
         StaysLearner = local.Options.StaysLearner,
         IsSpare = local.Options.CanBeSpare && local.IsLearner,
         CanBeSpare = local.Options is { CanBeSpare: true, IsEmbedded: false },
-        KnowsHandovers = true,
         WantedVoters = local.Options.WantedVoters,
         MaxLearners = local.Options.MaxLearners,
         Released = { local.Cluster.Released },

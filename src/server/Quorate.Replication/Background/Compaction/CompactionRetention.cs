@@ -10,8 +10,6 @@ internal readonly record struct CompactionRetention(TimeSpan Period, long Revisi
 {
     private const long NanosecondsPerTick = 100;
 
-    public bool IsOff => Period <= TimeSpan.Zero && Revisions <= 0;
-
     /// <summary>
     /// Parses --auto-compaction-mode and --auto-compaction-retention. Empty text turns compaction off. A whole number means hours
     /// in periodic mode, and revisions in revision mode. Any other text must be a duration, or a <see cref="FormatException"/> is

@@ -119,13 +119,14 @@ internal sealed class MemoryAlarm(MemberContext local, Applier applier, Proposer
         }
 
         _hasWarned = fullness >= WarningShare * ClearShare;
-        string share = _stores.Alarms.HasNoMemory && fullness >= ClearShare ? Concern.FullMemory
-            : $"take {fullness * 100:0} % of their memory";
+        bool isFull = _stores.Alarms.HasNoMemory && fullness >= ClearShare;
+        string share = isFull ? Concern.FullMemory : $"take {fullness * 100:0} % of their memory";
         string outcome = !_stores.Alarms.HasNoMemory && _heap.QuorumLimit > _heap.DataCapacity
             ? "The others have more, so writes continue, and this member will stop soon after it is full"
             : "Writes are refused when no quorum has room";
-        local.Findings.Report("memory", !_hasWarned ? [] : [new Concern(ConcernKind.MemoryLow, local.Id,
-            $"Keys, revisions, leases and users {share} on {local.Options.Name}. {outcome}. {MemoryQuota.Remedy}")]);
+        string text = $"Keys, revisions, leases and users {share} on {local.Options.Name}. {outcome}. {MemoryQuota.Remedy}";
+        local.Findings.Report("memory",
+            _hasWarned ? [new Concern(ConcernKind.MemoryLow, local.Id, text) { IsMemoryFull = isFull }] : []);
     }
 
     private async Task DecideAsync(bool mayDecide)
