@@ -327,7 +327,10 @@ internal sealed class VirtualMember(VirtualCluster cluster, string name, int num
         }
 
         Protocol.LeaseTimeToLiveRequest wanted = LeaseInternal.DecodeRequest(body);
-        return LeaseInternal.EncodeResponse(await running.LocalLeaseTimeToLiveAsync(wanted.ID, wanted.Keys, cancellation));
+        return Google.Protobuf.MessageExtensions.ToByteArray(new Protocol.Leases.LeaseInternalResponse
+        {
+            LeaseTimeToLiveResponse = await running.LocalLeaseTimeToLiveAsync(wanted.ID, wanted.Keys, cancellation),
+        });
     }
 
     public async Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation)

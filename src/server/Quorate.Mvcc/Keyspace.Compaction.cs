@@ -17,7 +17,7 @@ internal sealed partial class Keyspace
     /// </summary>
     public bool IsCompacting => _compactions.Scan is not null;
 
-    /// <summary>Whether <see cref="ScanCompacted"/> has work to do. It is thread-safe.</summary>
+    /// <summary>Whether <see cref="ScanCompactedRows"/> has work to do. It is thread-safe.</summary>
     public bool CanScanCompacted => _compactions.Scan is { IsComplete: false };
 
     /// <inheritdoc cref="CompactionQueue.Scan"/>
@@ -33,16 +33,8 @@ internal sealed partial class Keyspace
     public long CommittedCompaction => _compactions.FinishedInDatabase;
 
     /// <summary>
-    /// Compacts the history at a revision: from now on, older revisions cannot be read. The rows are removed in later steps. The
-    /// returned task completes when all of them are removed from the store.
+    /// Compacts the history at a revision: from now on, older revisions cannot be read. The rows are removed in later steps.
     /// </summary>
-    public Task Compact(long revision)
-    {
-        BeginCompaction(revision);
-        return PhysicallyCompacted();
-    }
-
-    /// <summary>Like <see cref="Compact"/>, for a caller that does not wait for the removal of the rows.</summary>
     internal void BeginCompaction(long revision)
     {
         if (revision > _state.Compacted && revision <= _state.Revision)
@@ -57,26 +49,9 @@ internal sealed partial class Keyspace
     public Task PhysicallyCompacted() => _compactions.WhenRemoved(_state);
 
     /// <summary>
-    /// Does the next step of the running compaction on this thread: scans about this many rows, and then calls
-    /// <see cref="RemoveCompacted"/>. It is for a store that has no separate committer thread.
+    /// Scans about this many more rows for those that the running compaction makes obsolete, and returns the number and the size
+    /// of those that it has read. The thread that commits the database calls it.
     /// </summary>
-    public void CompactStep(int keys)
-    {
-        for (int left = keys; left > 0 && CanScanCompacted;)
-        {
-            left -= ScanCompacted(left);
-        }
-
-        RemoveCompacted(keys);
-    }
-
-    /// <summary>
-    /// Scans about this many more rows for those that the running compaction makes obsolete, and returns how many it has read.
-    /// The thread that commits the database calls it.
-    /// </summary>
-    public int ScanCompacted(int rows) => ScanCompactedRows(rows).Count;
-
-    /// <summary>Like <see cref="ScanCompacted"/>, and also returns the size of the rows that it has read.</summary>
     /// <param name="estimates">Whether to call <see cref="CompactionScan.Estimate"/> first.</param>
     internal (int Count, long Bytes) ScanCompactedRows(int rows, bool estimates = false)
     {
@@ -109,7 +84,7 @@ internal sealed partial class Keyspace
     }
 
     /// <summary>
-    /// Deletes obsolete rows that <see cref="ScanCompacted"/> has found. Once the scan is complete and all of them are deleted,
+    /// Deletes obsolete rows that <see cref="ScanCompactedRows"/> has found. Once the scan is complete and all are deleted,
     /// it removes the old revisions of about this many keys from the index. The applier calls it between two log entries. Returns
     /// the revision of the compaction if this step has finished it; otherwise null.
     /// </summary>

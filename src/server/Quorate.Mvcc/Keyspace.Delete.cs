@@ -8,9 +8,6 @@ internal sealed partial class Keyspace
 {
     private const int DeletedAtOnce = 1024;
 
-    public DeleteRangeResponse DeleteRange(DeleteRangeRequest request) =>
-        (DeleteRangeResponse)Complete(Write(request, hasCaller: true));
-
     /// <summary>Deletes all keys of a revoked lease in one revision.</summary>
     public void DeleteKeys(IEnumerable<byte[]> keys)
     {

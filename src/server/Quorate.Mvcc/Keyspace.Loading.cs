@@ -8,9 +8,6 @@ namespace Quorate.Mvcc;
 /// </summary>
 internal sealed partial class Keyspace
 {
-    /// <summary>Builds the index again after the database was replaced.</summary>
-    public void Reload() => Replace(() => { });
-
     /// <summary>
     /// Replaces the whole store. Readers see the old store until the new store is complete; then all of them switch at once. If
     /// the two indexes may not fit into memory together, the old index is dropped first, and readers wait.

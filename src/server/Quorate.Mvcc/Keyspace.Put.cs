@@ -12,8 +12,6 @@ internal sealed partial class Keyspace
     /// Applies a put request. Throws, without a change, if its lease does not exist or if it asks to keep the value or the lease
     /// of a key that does not exist.
     /// </summary>
-    public PutResponse Put(PutRequest request) => (PutResponse)Complete(Write(request, hasCaller: true));
-
     private PutResponse ApplyPut(PutRequest request)
     {
         CheckPut(request);

@@ -19,13 +19,6 @@ internal sealed partial class Keyspace
         return new RangeResult(response);
     }
 
-    /// <summary>Runs a transaction that only reads, all of it at one revision, on this thread.</summary>
-    public TxnResponse ReadTxn(TxnRequest request)
-    {
-        using LazyResponse response = BeginReadTxn(request);
-        return (TxnResponse)response.ToMessage();
-    }
-
     /// <summary>
     /// Begins a range request: pins the state that it will read, and returns a response whose keys are looked up later. It throws
     /// as <see cref="Range"/> does. The caller disposes the result.

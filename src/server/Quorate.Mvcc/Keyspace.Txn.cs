@@ -12,8 +12,6 @@ namespace Quorate.Mvcc;
 internal sealed partial class Keyspace
 {
     /// <summary>Applies a transaction, whose format must be valid. If it throws, nothing has changed.</summary>
-    public TxnResponse Txn(TxnRequest request) => (TxnResponse)Complete(Write(request, hasCaller: true));
-
     private TxnResponse ApplyTxn(TxnRequest request)
     {
         // Evaluate all comparisons, also those of nested transactions, before the first change.

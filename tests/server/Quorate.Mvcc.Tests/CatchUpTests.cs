@@ -76,7 +76,7 @@ public sealed class CatchUpTests : IDisposable
     }
 
     [Fact]
-    public void Loading_prev_kvs_for_watch_events_stops_at_a_size_limit_but_never_within_a_revision()
+    public void Watch_events_have_their_previous_values_until_those_are_compacted()
     {
         foreach (string value in (string[])["one", "two", "three"])
         {
@@ -88,12 +88,10 @@ public sealed class CatchUpTests : IDisposable
         Watch(stream, "", 2);
         IReadOnlyList<WatchEvent> events = Read(stream).SelectMany(output => output.Events).ToArray();
         Assert.Equal(7, events.Count);
-        Assert.Equal([null, null, "one", "one"], Values(_store.Watches.PreviousOf(events, 0, 1)));
-        Assert.Equal(["two", "two"], Values(_store.Watches.PreviousOf(events, 4, 1)));
-        Assert.Equal(["two", "two", "three"], Values(_store.Watches.PreviousOf(events, 4, 1000)));
+        Assert.Equal([null, null, "one", "one", "two", "two", "three"], Values(_store.PreviousOf(events)));
 
         _store.Compact(4);
-        Assert.Equal([null, null, null, null, null, null, "three"], Values(_store.Watches.PreviousOf(events, 0, 1000)));
+        Assert.Equal([null, null, null, null, null, null, "three"], Values(_store.PreviousOf(events)));
     }
 
     [Fact]

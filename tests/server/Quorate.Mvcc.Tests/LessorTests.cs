@@ -63,7 +63,7 @@ public sealed class LessorTests
         backend.Commit();
         lessor.Revoke(2);
         lessor.Grant(4, Ttl);
-        lessor.Reload(backend);
+        lessor.Reload(new Dictionary<byte[], long>());
         Assert.Equal([1, 3, 4], lessor.List());
     }
 

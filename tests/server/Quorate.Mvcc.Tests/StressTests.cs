@@ -349,7 +349,7 @@ public sealed class StressTests : IDisposable
 
     private void ComparePrevious(IReadOnlyList<WatchEvent> events)
     {
-        foreach ((WatchEvent change, byte[]? pair) in events.Zip(_store.Watches.PreviousOf(events, 0, long.MaxValue)))
+        foreach ((WatchEvent change, byte[]? pair) in events.Zip(_store.PreviousOf(events)))
         {
             if (pair is not null || _store.Keyspace.CompactedRevision < change.Revision)
             {

@@ -87,5 +87,13 @@ internal sealed class TestStore : IDisposable
         target.Sync();
     }
 
+    /// <summary>Reads the previous pairs of events as a watch response does; null for an event that has none.</summary>
+    public byte[]?[] PreviousOf(IReadOnlyList<WatchEvent> events)
+    {
+        using var pairs = new PreviousValueReader(Keyspace, firstRevision: 0);
+        using Lock.Scope step = pairs.Enter();
+        return [.. events.Select(change => pairs.Of(change) is { IsEmpty: false } pair ? pair.ToArray() : null)];
+    }
+
     public void Dispose() => Backend.Dispose();
 }

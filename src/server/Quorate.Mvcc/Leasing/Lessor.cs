@@ -39,7 +39,7 @@ internal sealed class Lessor : IKeyLeases
     private readonly PriorityQueue<long, TimeSpan> _expiries = new();
     private readonly TimeProvider _time;
     private readonly long _start;
-    private Backend _backend;
+    private readonly Backend _backend;
     private LeasedKeyTable _keys = new();
 
     /// <summary>The number of keys with leases. It changes under the lock, and LeaseOf also reads it without the lock.</summary>
@@ -432,16 +432,6 @@ internal sealed class Lessor : IKeyLeases
                     Store(lease);
                 }
             }
-        }
-    }
-
-    /// <summary>Reads all leases from a database again. No keys are attached to them.</summary>
-    public void Reload(Backend backend)
-    {
-        lock (_lock)
-        {
-            _backend = backend;
-            Reload(new Dictionary<byte[], long>());
         }
     }
 

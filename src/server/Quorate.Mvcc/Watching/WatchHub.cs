@@ -37,7 +37,6 @@ internal sealed class WatchHub
     private static readonly TimeSpan s_maxDelay = TimeSpan.FromSeconds(1);
 
     private readonly Keyspace _keyspace;
-    private readonly Account _ownAccount;
 
     /// <summary>Returns the limit in bytes for the queue of changes. The cache <c>Segments</c> has the same limit.</summary>
     private readonly Func<long> _maxBytes;
@@ -61,13 +60,10 @@ internal sealed class WatchHub
     /// </summary>
     private bool _hasFailed;
 
-    /// <param name="memory">
-    /// The memory budget in bytes of the streams that <see cref="Open()"/> returns; null for a share of the process's memory.
-    /// </param>
     public WatchHub(Keyspace keyspace, long? memory = null)
     {
         _keyspace = keyspace;
-        _ownAccount = new Accounts(memory).Create();
+        Memory = memory;
         _dispatched = keyspace.Revision;
         Segments = new SegmentIndexCache(
             _maxBytes = () => memory / 4 ?? keyspace.Heap.LimitOf(HeapConsumer.Events) / EventMemoryDivisor);
@@ -111,8 +107,8 @@ internal sealed class WatchHub
 
     internal SegmentIndexCache Segments { get; }
 
-    /// <summary>Opens a stream of watches. The caller must dispose it.</summary>
-    public WatchStream Open() => Open(_ownAccount);
+    /// <summary>The memory budget in bytes; null for a share of the heap.</summary>
+    internal long? Memory { get; }
 
     /// <summary>
     /// Distributes changes until the task is cancelled. If it is not running, <see cref="Dispatch()"/> and
@@ -146,31 +142,6 @@ internal sealed class WatchHub
 
     /// <summary>Distributes all changes that are in the queue.</summary>
     public void Dispatch() => Dispatch(long.MaxValue);
-
-    /// <summary>
-    /// Returns the previous key-value pairs of the events from index <paramref name="first"/> on, in encoded form. A pair is null
-    /// if the key did not exist or the revision is compacted. After about <paramref name="bytes"/> bytes it stops at the end of
-    /// the revision, so the result may cover only some of the events.
-    /// </summary>
-    public IReadOnlyList<byte[]?> PreviousOf(IReadOnlyList<WatchEvent> events, int first, long bytes)
-    {
-        var previous = new List<byte[]?>();
-        using var pairs = new PreviousValueReader(_keyspace, firstRevision: 0);
-        using Lock.Scope step = pairs.Enter();
-        for (int index = first; index < events.Count; index++)
-        {
-            if (bytes <= 0 && index > first && events[index].Revision != events[index - 1].Revision)
-            {
-                break;
-            }
-
-            ReadOnlySpan<byte> pair = pairs.Of(events[index]);
-            previous.Add(pair.IsEmpty ? null : pair.ToArray());
-            bytes -= pair.Length;
-        }
-
-        return previous;
-    }
 
     /// <summary>Opens a stream whose time and memory are charged to an account. The caller must dispose it.</summary>
     internal WatchStream Open(Account account)

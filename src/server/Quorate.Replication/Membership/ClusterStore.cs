@@ -105,16 +105,11 @@ internal sealed class ClusterStore
         });
     }
 
-    /// <summary>Reads the membership again after the database was replaced.</summary>
-    /// <param name="document">
-    /// The membership in the snapshot's document, if the database may be incomplete; otherwise null.
-    /// </param>
-    public void Reload(Backend backend, V2Membership? document) => Reload(backend, document, ConfState.Empty);
-
     /// <summary>
     /// Reads the membership again after the database was replaced, and then takes from Raft's configuration which members are
     /// learners.
     /// </summary>
+    /// <param name="document">The membership in the snapshot's document, if the database may be incomplete.</param>
     internal void Reload(Backend backend, V2Membership? document, ConfState roles)
     {
         _backend = backend;

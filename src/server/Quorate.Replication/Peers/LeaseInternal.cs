@@ -17,9 +17,6 @@ internal static class LeaseInternal
     public static LeaseTimeToLiveRequest DecodeRequest(byte[] body) =>
         LeaseInternalRequest.Parser.ParseFrom(body).LeaseTimeToLiveRequest ?? new();
 
-    public static byte[] EncodeResponse(LeaseTimeToLiveResponse response) =>
-        new LeaseInternalResponse { LeaseTimeToLiveResponse = response }.ToByteArray();
-
     public static LeaseTimeToLiveResponse DecodeResponse(byte[] body) =>
         LeaseInternalResponse.Parser.ParseFrom(body).LeaseTimeToLiveResponse ?? new();
 }
