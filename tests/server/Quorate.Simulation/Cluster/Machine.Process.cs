@@ -30,6 +30,7 @@ internal sealed partial class Machine
         _wasStartedToForce = ForcesNewCluster || KeepsForceFlag;
         int incarnation = Incarnation;
         RetryReason? retry = null;
+        bool hasRetried = false;
         var runner = new MemberRunner(new VirtualClock(_cluster.Scheduler, _rate, _offset)) { Retrying = why => retry = why };
         try
         {
@@ -49,8 +50,9 @@ internal sealed partial class Machine
         {
             EndByFault(error);
         }
-        catch (BootstrapException error) when (error.Message == StartRefusals.SpentFlag)
+        catch (BootstrapException error) when (error.Message == StartRefusals.SpentFlag && !hasRetried)
         {
+            // A retry must ignore the flag, so it may not end here.
             _cluster.Trace.Mark(Number, $"refuses to start: {error.Message}", "!");
 
             // The operator follows the advice: to force on purpose, the marker goes, and otherwise the flag.
@@ -99,6 +101,7 @@ internal sealed partial class Machine
 
             if (retry is { } reason)
             {
+                hasRetried = true;
                 Crash(CrashLoss.None);
                 NoteRetry(reason);
                 (retry, _nextAttempt) = (null, new());
