@@ -81,7 +81,7 @@ internal readonly record struct StartFacts
     /// <summary>Whether no quorum can exist without this member, by its applied configuration and each later one.</summary>
     public bool IsInEveryQuorum { get; init; }
 
-    /// <summary>Whether anything responds at the peer URL of another member.</summary>
+    /// <summary>Whether anything listens at the peer URL of another member.</summary>
     public bool IsPeerRunning { get; init; }
 
     /// <summary>Whether a running cluster at the URLs of --join lists this member.</summary>
@@ -99,7 +99,7 @@ internal readonly record struct StartFacts
 
     /// <summary>
     /// Whether a recovery keeps every acknowledged write. A member that is in every quorum has them all, unless its peer was
-    /// forced meanwhile. So a peer that responds forbids the recovery, whatever it says.
+    /// forced meanwhile. So a peer that runs forbids the recovery, whatever it says.
     /// </summary>
     public bool ForcingIsLossless => IsAlone || (IsInEveryQuorum && !IsPeerRunning);
 }

@@ -78,6 +78,10 @@ internal interface IPeerTransport
     /// <summary>Returns why nothing responds at these URLs; null if something does, even a member without an id.</summary>
     Task<string?> ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation);
 
+    /// <summary>Whether a process listens at a peer URL, even one that is still starting, hangs, or refuses TLS.</summary>
+    async Task<bool> IsListeningAsync(string peerUrl, CancellationToken cancellation) =>
+        await ProbeAsync([peerUrl], cancellation).ConfigureAwait(false) is null;
+
     /// <summary>
     /// Whether a member can serve a linearizable read now, which proves that it has applied all entries that were committed
     /// before this call. Members make such a read to answer /downgrade/enabled (spec 04 §4.7).

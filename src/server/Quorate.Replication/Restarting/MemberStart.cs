@@ -197,13 +197,16 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
         return directory.Open();
     }
 
-    /// <summary>A peer that refuses this member's certificate runs too.</summary>
+    /// <summary>
+    /// A member listens at its peer port before it looks for the others. So if both members of a pair start with a forgotten
+    /// flag, the later one finds the earlier one, and they cannot both force.
+    /// </summary>
     private async Task<bool> IsPeerRunningAsync(StoredState stored, CancellationToken cancellation)
     {
-        string[] urls = [.. stored.Recovery.UrlsOfPeers.Except(_settings.PeerUrls)];
-        string?[] failures =
-            await Task.WhenAll(urls.Select(url => transport.ProbeAsync([url], cancellation))).ConfigureAwait(false);
-        return failures.Any(failure => failure is null) || urls.Any(url => transport.WasTlsRefused([url]));
+        IEnumerable<string> urls = stored.Recovery.UrlsOfPeers.Except(_settings.PeerUrls);
+        bool[] listens =
+            await Task.WhenAll(urls.Select(url => transport.IsListeningAsync(url, cancellation))).ConfigureAwait(false);
+        return listens.Contains(true);
     }
 
     /// <summary>Returns the decision, or throws it if it is a refusal.</summary>

@@ -1,10 +1,12 @@
 using System.Collections.Concurrent;
 using System.Globalization;
 using System.Net;
+using System.Net.Sockets;
 using System.Text;
 using System.Text.Json;
 using Quorate.Mvcc;
 using Quorate.Protocol;
+using Quorate.Protocol.Transport;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
@@ -57,6 +59,14 @@ internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
     public Task<string?> ProbeAsync(IReadOnlyList<string> urls, CancellationToken cancellation) =>
         AskAsync<string?>(urls, new Query(HttpMethod.Get, "/version", s_versionLimit), (_, _) => null, PeerTransport.Describe,
             cancellation);
+
+    /// <summary>A connection needs no work of the peer's process. Only a request finds a peer behind an HTTP proxy.</summary>
+    public async Task<bool> IsListeningAsync(string url, CancellationToken cancellation)
+    {
+        Task<string?> probing = ProbeAsync([url], cancellation);
+        bool accepts = await AcceptsConnectionAsync(url, cancellation).ConfigureAwait(false);
+        return await probing.ConfigureAwait(false) is null || accepts;
+    }
 
     public Task<bool?> GetDowngradeEnabledAsync(ClusterMember member, CancellationToken cancellation) =>
         AskAsync<bool?>(member.PeerUrls, new Query(HttpMethod.Get, "/downgrade/enabled", s_downgradeLimit), (response, body) =>
@@ -192,6 +202,24 @@ internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
         }
 
         return otherwise(failure ?? new HttpRequestException("the member has no peer URL"));
+    }
+
+    private static async Task<bool> AcceptsConnectionAsync(string text, CancellationToken cancellation)
+    {
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        limit.CancelAfter(s_versionLimit);
+        try
+        {
+            EtcdUrl url = EtcdUrl.Parse(text);
+            EndPoint place = url.IsUnix ? new UnixDomainSocketEndPoint(url.UnixPath) : new DnsEndPoint(url.Host, url.Port);
+            using Socket connection = await Dialer.Default.ConnectAsync(place, limit.Token).ConfigureAwait(false);
+            return true;
+        }
+        catch (Exception error) when (error is SocketException or OperationCanceledException or FormatException
+            or ArgumentException)
+        {
+            return false;
+        }
     }
 
     /// <param name="Limit">The time limit for each URL.</param>

@@ -147,6 +147,9 @@ internal sealed partial class PeerTransport : IPeerTransport
     public Task<string?> ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
         _queries.ProbeAsync(peerUrls, cancellation);
 
+    public Task<bool> IsListeningAsync(string peerUrl, CancellationToken cancellation) =>
+        _queries.IsListeningAsync(peerUrl, cancellation);
+
     public Task AnnounceRemovalAsync(ClusterMember member, bool isWithdrawn) =>
         _queries.AnnounceRemovalAsync(member, Identity.ClusterId, _handler?.Lineage, isWithdrawn);
 

@@ -25,12 +25,6 @@ internal sealed class PeerListener(PeerTransport transport, bool isNewCluster, O
     private readonly TaskCompletionSource<RequestDelegate> _answers = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task<WebApplication>? _application;
 
-    /// <summary>
-    /// Whether the member has --force-new-cluster, and so shows a probe at once that it is starting. If both members of a pair
-    /// start with a forgotten flag, each would otherwise take the other for dead, and force.
-    /// </summary>
-    public bool HasForceFlag { get; init; }
-
     public void Begin(HttpListeners listeners, IReadOnlyList<EtcdUrl> urls, TlsAcceptor gate) => _application =
         Task.Run(() => listeners.StartAsync(urls, ListenerKind.Peer, gate, application => application.Run(AnswerAsync)));
 
@@ -74,9 +68,7 @@ internal sealed class PeerListener(PeerTransport transport, bool isNewCluster, O
             return;
         }
 
-        PathString path = context.Request.Path;
-        bool answersAtOnce = calls is not null || (isNewCluster && path == "/members") || (HasForceFlag && path == "/version");
-        if (!_answers.Task.IsCompleted && answersAtOnce)
+        if (!_answers.Task.IsCompleted && (calls is not null || (isNewCluster && context.Request.Path == "/members")))
         {
             calls?.Record(context.Request.Headers[PeerHeaders.RaftTo]);
             context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
