@@ -1,5 +1,4 @@
 using Quorate.Mvcc.Backing;
-using Quorate.Protocol;
 using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
 using Quorate.Replication.Lifecycle;

@@ -4,7 +4,6 @@ using Quorate.Protocol;
 using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Storage;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 
