@@ -243,6 +243,21 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Events_that_a_progress_report_has_overtaken_are_delivered_once()
+    {
+        MemberStream shared = await JoinAsync(id: 1);
+
+        foreach (WatchResponse response in (WatchResponse[])[Progress(4), Change(3), Change(3), Change(4), Change(5)])
+        {
+            await shared.Responses.WriteAsync(response);
+        }
+
+        await ExpectChangeAsync(3);
+        await ExpectChangeAsync(4);
+        await ExpectChangeAsync(5);
+    }
+
+    [Fact]
     public async Task A_progress_request_that_names_a_watcher_waits_for_no_other_range()
     {
         await JoinAsync(id: 1);

@@ -30,6 +30,12 @@ internal sealed class Watcher
     private bool _hasFallenBehind;
     private CatchUpSlots.Slot? _slot;
 
+    /// <summary>
+    /// The revision below which the client wants no event, or has it already. Unlike <see cref="Next"/>, it ignores progress
+    /// reports, because old versions of etcd send those ahead of the events that they cover (spec 02 §7.5).
+    /// </summary>
+    private long _firstWanted;
+
     /// <param name="turn">Completes when all earlier watchers of the stream are <see cref="Answered"/>.</param>
     /// <param name="slot">
     /// The permission to open this watcher's first own watch at a member. The stream takes these slots in the order of the
@@ -39,7 +45,7 @@ internal sealed class Watcher
     public Watcher(ClientWatchStream stream, SharedWatches shared, long id, WatchCreateRequest request, Task turn,
         CatchUpSlots.Slot slot, CancellationToken cancellation)
     {
-        (_slot, Reported) = (slot, request.StartRevision - 1);
+        (_slot, _firstWanted, Reported) = (slot, request.StartRevision, request.StartRevision - 1);
         (_stream, _shared, Id, _request, _turn, Next) = (stream, shared, id, request, turn, request.StartRevision);
         _ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
         Running = Task.Run(RunAsync, CancellationToken.None);
@@ -309,6 +315,7 @@ internal sealed class Watcher
             if (Next == 0)
             {
                 Advance(response, created);
+                _firstWanted = Next;
             }
 
             NoteAnswer();
@@ -349,7 +356,7 @@ internal sealed class Watcher
     private WatchResponse? Select(WatchResponse response)
     {
         const long AskedFor = -1;
-        List<Event> events = [.. response.Events.Where(change => change.Kv.ModRevision >= Next)];
+        List<Event> events = [.. response.Events.Where(change => change.Kv.ModRevision >= _firstWanted)];
 
         // After the watch has moved to a member that lags, a progress notice can be older than the last revision reported to the
         // client. Such a notice is dropped.
@@ -366,5 +373,9 @@ internal sealed class Watcher
         Reached = Math.Max(Reached, RevisionOf(response));
         Reported = queued is null ? Reported : RevisionOf(queued);
         Next = Math.Max(Next, Reached + 1);
+        if (queued is { Events.Count: > 0 })
+        {
+            _firstWanted = RevisionOf(queued) + 1;
+        }
     }
 }
