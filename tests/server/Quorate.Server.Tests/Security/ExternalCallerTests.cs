@@ -70,6 +70,31 @@ public sealed class ExternalCallerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Disabling_authentication_lets_no_call_of_a_pod_without_a_user_slip_through()
+    {
+        await _member.StartAsync();
+        await _member.EnableAuthAsync();
+        GrpcChannel pod = _member.Connect(_member.Company.Issue("pod", Pod));
+        for (int round = 0; round < 10; round++)
+        {
+            Task[] readers = [.. Enumerable.Range(0, 32).Select(async _ =>
+            {
+                RpcException error;
+                do
+                {
+                    error = await Assert.ThrowsAsync<RpcException>(() => GetAsync(pod, "root"));
+                }
+                while (!error.Status.Detail.Contains(Remedy, StringComparison.Ordinal));
+            })];
+
+            await _member.DisableAuthAsync();
+
+            await Task.WhenAll(readers);
+            await new Protocol.Auth.AuthClient(_member.Root).AuthEnableAsync(new());
+        }
+    }
+
+    [Fact]
     public async Task A_CA_in_both_files_keeps_full_access_until_it_leaves_the_trusted_one()
     {
         await _member.StartAsync(isTrusted: true);

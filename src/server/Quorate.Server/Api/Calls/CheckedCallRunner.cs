@@ -83,6 +83,12 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
                 await CheckCallerAsync(call).ConfigureAwait(false);
             }
 
+            // A read checks permissions in its handler, which passes everybody if authentication was disabled meanwhile.
+            if (_method.Effect == RpcEffect.Read && IsRefusedAsExternal(call))
+            {
+                throw ExternalCallerGuard.Refusal;
+            }
+
             return handler.ResponseOf(handling);
         }
         catch (Exception error)
@@ -171,6 +177,10 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
         }
 
         await CheckCallerAsync(call).ConfigureAwait(false);
+        if (IsRefusedAsExternal(call))
+        {
+            throw ExternalCallerGuard.Refusal;
+        }
     }
 
     private async ValueTask CheckCallerAsync(ServerCallContext call)

@@ -40,6 +40,17 @@ internal sealed class ExternalCallerGuard
 
     public bool Refuses(ServerCallContext call) => _mayHaveExternalCas && !_auth.IsEnabled && Concerns(call);
 
+    /// <summary>
+    /// Follows a check of permissions. That check passes everybody if authentication was disabled since the call was admitted.
+    /// </summary>
+    public void ThrowIfRefused(ServerCallContext call)
+    {
+        if (Refuses(call))
+        {
+            throw Refusal;
+        }
+    }
+
     /// <summary>For code that is about to skip a check of permissions, because it has found authentication off.</summary>
     public void ThrowIfConcerned(ServerCallContext call)
     {

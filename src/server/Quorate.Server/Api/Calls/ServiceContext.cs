@@ -181,6 +181,9 @@ internal sealed class ServiceContext(Member member, ApiOptions options)
         if (Certificates.NeedsKnownUser(claim) && Certificates.LacksUser(claim))
         {
             await ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
+
+            // Authentication may have been disabled meanwhile, and the checks that follow would then pass a nameless caller.
+            ExternalCallers.ThrowIfRefused(call);
         }
 
         return Certificates.Resolve(call, claim);

@@ -143,6 +143,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         {
             AuthInfo? caller = await ReaderAsync(request.Serializable, pending).ConfigureAwait(false);
             services.Member.Auth.CheckRange(caller, request.Key, request.RangeEnd);
+            services.ExternalCallers.ThrowIfRefused(pending.Context);
             readStart = Stopwatch.GetTimestamp();
             LazyResponse response = await services.PlanAsync(BeginRead(caller, request), pending.Context).ConfigureAwait(false);
             Observe(request, response, readStart);
@@ -204,6 +205,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         {
             AuthInfo? caller = await ReaderAsync(RequestValidation.IsSerializable(request), pending).ConfigureAwait(false);
             services.Member.Auth.CheckTxn(caller, request, static _ => []);
+            services.ExternalCallers.ThrowIfRefused(pending.Context);
             readStart = Stopwatch.GetTimestamp();
             response = await services.PlanAsync(BeginRead(caller, request), pending.Context).ConfigureAwait(false);
         }

@@ -155,6 +155,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
                 _permissions.SetCaller(stream, caller?.Username);
                 ByteString key = request.Key.IsEmpty ? ByteString.CopyFrom(0) : request.Key;
                 services.Member.Auth.CheckRange(caller, key, request.RangeEnd);
+                services.ExternalCallers.ThrowIfRefused(context);
             }
             else
             {
