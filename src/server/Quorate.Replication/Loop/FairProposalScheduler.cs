@@ -217,7 +217,7 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
             return express;
         }
 
-        if (OldestFlow() is not { } oldest || (IsBraked && ShareLeft <= 0))
+        if (OldestFlow() is not { } oldest)
         {
             return null;
         }
@@ -226,6 +226,14 @@ internal sealed class FairProposalScheduler(MemberOptions options, Predicate<Pen
         {
             _wasFull |= _inWindow >= _window.Size;
             return null;
+        }
+
+        if (IsBraked && ShareLeft <= 0)
+        {
+            // The brake saves room, so it does not hold back what takes none, such as deletions and the expiry of leases.
+            return _turns.FirstOrDefault(flow => flow.Waiting.TryPeek(out PendingProposal? next) && !AddsData(next)) is { } free
+                ? BeginFirstOf(free)
+                : null;
         }
 
         bool isByAge = _leadOfTurns > 0;

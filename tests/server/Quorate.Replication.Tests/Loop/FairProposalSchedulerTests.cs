@@ -173,6 +173,17 @@ public sealed class FairProposalSchedulerTests
     }
 
     [Fact]
+    public void The_brake_does_not_hold_back_more_deletions_than_can_bypass_the_window()
+    {
+        Account writer = _accounts.Create(), deleter = _accounts.Create();
+        _scheduler.Brake = (Allowance: 0, Grants: 0);
+        Add(writer, 100_000);
+        Enumerable.Range(0, 100).ToList().ForEach(_ => Add(deleter, 100, addsData: false));
+
+        Assert.Equal(Enumerable.Repeat(deleter, 100), Step().Select(applied => applied.Caller));
+    }
+
+    [Fact]
     public void A_member_gets_an_eighth_of_the_grants_although_other_members_use_the_whole_allowance()
     {
         Account writer = _accounts.Create();
