@@ -47,9 +47,15 @@ internal sealed class CompactionScanner(Keyspace keyspace, Backend backend, Memb
         && (_stepsSinceCommit * 4L * BackgroundPace.BytesPerStep <= (options.Disk?.Spare ?? long.MaxValue)
             || (backend.PendingOperations == 0 && !keyspace.CanRemoveCompacted));
 
-    /// <summary>The time until the next run; zero or less if it is due.</summary>
-    public TimeSpan DueIn =>
-        MustHurry(UpdateBrake()) ? _explicitPause.Length - _time.GetElapsedTime(_explicitPause.Since) : _pace.DueIn;
+    /// <summary>
+    /// The time until the next run; zero or less if it is due. Even an explicit pause ends before writes would wait for it.
+    /// </summary>
+    public TimeSpan DueIn => UpdateBrake() switch
+    {
+        { IsBehind: true } => TimeSpan.Zero,
+        var brake when MustHurry(brake) => _explicitPause.Length - _time.GetElapsedTime(_explicitPause.Since),
+        _ => _pace.DueIn,
+    };
 
     /// <summary>Returns the brake for the present progress and room; null if no compaction runs. It is thread-safe.</summary>
     public CompactionBrake? UpdateBrake()

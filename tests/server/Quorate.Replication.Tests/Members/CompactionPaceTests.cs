@@ -43,7 +43,7 @@ public sealed class CompactionPaceTests
     }
 
     [Fact]
-    public void An_explicit_sleep_interval_holds_whatever_is_written()
+    public void An_explicit_sleep_interval_holds_while_the_room_is_ample()
     {
         Start(options => options with { CompactionBatchLimit = 10, CompactionSleepInterval = TimeSpan.FromSeconds(1) });
         Fill();
@@ -56,6 +56,27 @@ public sealed class CompactionPaceTests
         }
 
         Assert.Equal(20, Member.Keyspace.CompactedRows);
+    }
+
+    /// <summary>There is room for 16 MB, and 10 MB are written during what would be the scan's first pause.</summary>
+    [Fact]
+    public void Writes_do_not_wait_for_an_explicit_sleep_interval()
+    {
+        Start(options => options with
+        {
+            QuotaBackendBytes = 28_000_000,
+            CompactionBatchLimit = 10,
+            CompactionSleepInterval = TimeSpan.FromMinutes(1),
+        });
+        Fill();
+        Compact(Member.Keyspace.Revision);
+
+        for (int round = 0; round < 10; round++)
+        {
+            Task puts = Task.WhenAll(Enumerable.Range(0, 50).Select(key => _cluster.Propose(_cluster[0], $"{key}", s_value)));
+            _cluster.RunFor(TimeSpan.FromMilliseconds(500));
+            Assert.True(puts.IsCompletedSuccessfully);
+        }
     }
 
     /// <summary>Nine tenths of the keys never change, and each scan must pass them first. The data needs 14.4 MB.</summary>

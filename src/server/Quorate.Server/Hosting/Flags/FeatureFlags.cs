@@ -37,7 +37,7 @@ internal sealed class FeatureFlags(FlagReader flags)
 
     public Flag<TimeSpan> CompactionSleepInterval { get; } = flags.Duration("compaction-sleep-interval", "0",
         "Minimum pause after a full batch of a compaction. The minimum is lower after a smaller batch. "
-        + "Only the default is skipped to keep up with writes.",
+        + "A set value is skipped only if writes would have to wait.",
         zeroMeans: "10ms");
 
     public Flag<TimeSpan> WatchProgressNotifyInterval { get; } = flags.Duration("watch-progress-notify-interval", "0",
