@@ -81,7 +81,7 @@ internal readonly record struct StartFacts
     /// <summary>Whether no quorum can exist without this member, by its applied configuration and each later one.</summary>
     public bool IsInEveryQuorum { get; init; }
 
-    /// <summary>Whether anything listens at the peer URL of another member.</summary>
+    /// <summary>Whether anything listens at the peer URL of another member, or <c>member/forced</c> records that.</summary>
     public bool IsPeerRunning { get; init; }
 
     /// <summary>Whether a running cluster at the URLs of --join lists this member.</summary>

@@ -9,6 +9,8 @@ namespace Quorate.Replication.Membership;
 /// </summary>
 internal sealed class MemberMarkerFiles(IFileSystem files, string dataDirectory)
 {
+    public const string FlagWasSet = "--force-new-cluster was set at the last start";
+
     public string Directory { get; } = $"{dataDirectory}/member";
 
     public LineageFile Lineage => new(files, Directory);
@@ -17,6 +19,9 @@ internal sealed class MemberMarkerFiles(IFileSystem files, string dataDirectory)
 
     /// <summary>Exists if the last start had --force-new-cluster, which then does not drop other members again.</summary>
     public MarkerFile Forced => new(files, Directory, "forced");
+
+    /// <inheritdoc cref="RecordPeerWentOn"/>
+    public bool HasPeerGoneOn => Forced.Read().Length > 1;
 
     /// <summary>Unlike the others, it is binary. <c>SimpleTokenFile</c> reads and writes it.</summary>
     public MarkerFile Tokens => new(files, Directory, "tokens");
@@ -54,4 +59,10 @@ internal sealed class MemberMarkerFiles(IFileSystem files, string dataDirectory)
     /// data, since that data is lost already.
     /// </summary>
     public MarkerFile V2Loss => new(files, Directory, "v2-ignored");
+
+    /// <summary>
+    /// A second line in <see cref="Forced"/> says that a peer has run without this member, and so may have been forced. A service
+    /// manager repeats a start with the forgotten flag, which would otherwise succeed as soon as that peer restarts.
+    /// </summary>
+    public void RecordPeerWentOn() => Forced.Update(FlagWasSet, "a peer has run without this member since");
 }

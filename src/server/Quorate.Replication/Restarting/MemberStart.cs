@@ -123,6 +123,10 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
         if (mayForce && facts is { IsFlagSpent: true, IsAlone: false })
         {
             facts = facts with { IsPeerRunning = await IsPeerRunningAsync(stored, cancellation).ConfigureAwait(false) };
+            if (facts.IsPeerRunning)
+            {
+                options.Record.RecordPeerWentOn();
+            }
         }
         else if (!mayForce && stored.IsUnfinished)
         {

@@ -147,7 +147,7 @@ internal sealed class MemberDirectory(MemberOptions options, MemberLogger log, C
     {
         if (options.ForceNewCluster)
         {
-            options.Record.Forced.Update("--force-new-cluster was set at the last start");
+            options.Record.Forced.Update(MemberMarkerFiles.FlagWasSet);
         }
         else
         {

@@ -134,6 +134,7 @@ internal sealed class StoredState
         ListsFormerMembers = FormerMembers.Length > 0,
         HasRunQuorate = _options.Record.Lineage.Exists,
         IsFlagSpent = _options.Record.Forced.Exists,
+        IsPeerRunning = _options.Record.HasPeerGoneOn,
         IsRemoved = Recovery.IsRemoved,
         IsAlone = Recovery.IsAlone,
         IsInEveryQuorum = Recovery.IsInEveryQuorum && ForcedRecovery.IsNeededBy(FormerVoters, Id),

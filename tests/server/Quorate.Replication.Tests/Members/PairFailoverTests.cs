@@ -100,6 +100,36 @@ public sealed class PairFailoverTests
         AssertRefused(_cluster[0]);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_member_that_has_met_its_forced_peer_does_not_take_over_when_that_restarts(bool keepsRunning)
+    {
+        Promote(_cluster[0], ReplacePeer(forces: false));
+        _cluster[1].Crash();
+        if (!keepsRunning)
+        {
+            _cluster[0].Crash();
+        }
+
+        Force(_cluster[1]);
+        _cluster.Put(_cluster[1], "key", "only here");
+        if (keepsRunning)
+        {
+            _cluster[0].Running.ReportRemoved(reporter: 0);
+            _cluster.Until(() => _cluster[0].Running.WasRemoved);
+            _cluster[0].Crash();
+        }
+        else
+        {
+            AssertRefused(_cluster[0]);
+        }
+
+        _cluster[1].Stop();
+
+        AssertRefused(_cluster[0]);
+    }
+
     private void AssertRefused(VirtualMember machine) =>
         Assert.Equal(StartRefusals.SpentFlag, Assert.Throws<BootstrapException>(() => Force(machine)).Message);
 

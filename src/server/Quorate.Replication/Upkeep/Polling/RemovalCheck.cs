@@ -134,6 +134,11 @@ internal sealed class RemovalCheck(MemberContext local)
             Task lingering = _time.PauseAsync(linger, local.Ending);
             bool isKnown = await WaitUntilKnownAsync(lingering, remaining ?? local.Cluster.Sorted).ConfigureAwait(false);
             await lingering.ConfigureAwait(false);
+            if (IsReplaced && local.Options.ForceNewCluster)
+            {
+                _log.TryStore("failed to record that --force-new-cluster is outdated", local.Options.Record.RecordPeerWentOn);
+            }
+
             if (IsReplaced && Replaced is { } replaced)
             {
                 await replaced().ConfigureAwait(false);
