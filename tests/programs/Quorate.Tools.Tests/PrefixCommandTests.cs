@@ -375,6 +375,23 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         Assert.Equal(left, string.Join(' ', (await _client.GetPrefixAsync("/s/")).Select(pair => pair.KeyText)));
     }
 
+    /// <summary>The rename has copied three of five keys when it is interrupted, and /p/e is older than its plan.</summary>
+    [Theory]
+    [InlineData("del /s/b", "somebody has deleted \"/s/b\" meanwhile, and its copy \"/p/b\" remains\n")]
+    [InlineData("del /s/b /s/d", "its copy \"/p/b\" remains. The same holds for 1 key after it")]
+    [InlineData("del /s/a", "a key was deleted since the plan, or")]
+    [InlineData("del /s/d", "a key was deleted since the plan, or")]
+    [InlineData("del /s/e", "a key was deleted since the plan, or")]
+    public async Task A_rename_that_was_interrupted_while_copying_names_the_copy_of_a_deleted_source(string change,
+        string message)
+    {
+        await PutAsync("/s/a=1", "/s/b=2", "/s/c=3", "/s/d=4", "/s/e=5", "/p/e=old");
+        string resume = CommandsIn(await RunAsync("rename /s/ /p/ --prefix --overwrite --dry-run"))[0];
+        await RunAllAsync("put /p/a 1", "put /p/b 2", "put /p/c 3", change);
+        Assert.Contains(message, await RunAsync(resume, code: 1) + "\n");
+        Assert.Equal("a=1 b=2 c=3 e=old", await StateAsync());
+    }
+
     [Theory]
     [InlineData("copy /p /p-old --prefix -y", "/p/a /p0", "etcdctl copy --prefix /p/ /p-old/\n")]
     [InlineData("copy /p /p-old --prefix -y", "/p/a", "etcdctl copy --prefix /p/ /p-old/\n")]

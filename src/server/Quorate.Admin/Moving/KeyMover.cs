@@ -69,7 +69,8 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
     /// </summary>
     /// <remarks>
     /// A rename deletes its sources in the order of their names, and only when all are copied. So a source that is missing behind
-    /// one that remains was deleted by somebody else. Only the history tells which sources are missing.
+    /// one that remains was deleted by somebody else. Only the history tells which sources are missing, and not who deleted them.
+    /// Those before the first that remains are therefore never named: their copies may be all that is left of them.
     /// </remarks>
     /// <exception cref="PlanStoppedException">The copy of a source that somebody else has deleted remains, or may.</exception>
     public async Task<bool> ContinuesAsync(MovePlan found, PlanDigest digest, CancellationToken cancellation)
@@ -79,31 +80,41 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
             return true;
         }
 
-        if (!move.IsRename || found.Copied < found.Count || found.Digest.Request != digest.Request)
+        if (!move.IsRename || found.Digest.Request != digest.Request)
         {
             return false;
         }
 
         if (!await _live.HasAsync(found.Revision, cancellation).ConfigureAwait(false))
         {
-            throw new PlanStoppedException($"keys of the plan are gone, and revision {found.Revision} is compacted, so the "
-                + "new name may have copies of keys that somebody else has deleted. Check that, and make a new plan");
+            throw new PlanStoppedException($"a key was deleted since the plan, and revision {found.Revision} is compacted, so "
+                + "the new name may have copies of keys that somebody else has deleted. Check that, and make a new plan");
         }
 
         var whole = new MovePlan(move, _live.ClusterId, found.Revision);
         bool isBehindRemaining = false;
+        MovedKey? first = null;
+        long survivors = 0;
         await foreach ((MovedKey key, KeyValue? source) in ReadPastAsync(found.Revision, cancellation).ConfigureAwait(false))
         {
-            if (source is null && isBehindRemaining && key.Now is { } copy)
+            // A destination that still has another value from before the plan is no copy.
+            if (source is null && isBehindRemaining && (key.IsCopied || key.Now?.ModRevision > found.Revision))
             {
-                throw PlanStoppedException.AtCopyOfDeleted(key.Source, copy);
+                first ??= key;
+                survivors++;
             }
 
             isBehindRemaining |= source is not null;
             whole.Add(key);
         }
 
-        return whole.Digest == digest && (found.Count > 0 || whole.Copied == whole.Count);
+        if (first is { Now: { } copy })
+        {
+            throw PlanStoppedException.AtCopyOfDeleted(first.Source, copy, survivors - 1);
+        }
+
+        MovePlan remaining = found.Count > 0 ? found : whole;
+        return whole.Digest == digest && remaining.Copied == remaining.Count;
     }
 
     /// <summary>Writes a plan. Returns false, without a write, if it does not fit into the one transaction asked for.</summary>

@@ -9,8 +9,10 @@ internal class PlanStoppedException(string message) : Exception(message)
     public static PlanStoppedException Changed() => new("somebody has changed these keys meanwhile");
 
     /// <summary>Somebody else has deleted the source of a renamed key, which would survive that under its new name.</summary>
-    public static PlanStoppedException AtCopyOfDeleted(KeyValue source, KeyValue copy) => new(
-        $"somebody has deleted {GoText.Quote(source.Key.Span)} meanwhile, and its copy {GoText.Quote(copy.Key.Span)} remains");
+    /// <param name="others">The number of further such keys, as far as it is known.</param>
+    public static PlanStoppedException AtCopyOfDeleted(KeyValue source, KeyValue copy, long others = 0) => new(
+        $"somebody has deleted {GoText.Quote(source.Key.Span)} meanwhile, and its copy {GoText.Quote(copy.Key.Span)} remains"
+        + (others == 0 ? "" : $". The same holds for {ValueText.Keys(others)} after it"));
 
     /// <param name="step">Its action tells why it cannot be written.</param>
     public static PlanStoppedException At(PlanStep step)
