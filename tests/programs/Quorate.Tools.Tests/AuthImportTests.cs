@@ -96,6 +96,20 @@ public sealed class AuthImportTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task Root_is_not_added_with_a_password_that_nobody_knows()
+    {
+        await StartAsync();
+        string file = Team.Replace("\"ann\": [", "\"root\": [\"root\"], \"ann\": [");
+        Assert.Contains("line 8: the cluster has no user root", await RunAsync("auth import - -y", file, 3));
+        Assert.Equal("", await RunAsync("user list"));
+
+        await RunAsync("user add root:secret");
+        await RunAsync("auth import - -y", file);
+        await RunAsync("auth enable");
+        Assert.Equal("ann\nroot\n", await RunAsync("user list --user=root:secret"));
+    }
+
+    [Fact]
     public async Task A_caller_is_also_known_by_its_certificate()
     {
         await StartAsync("user add ann --no-password", "user grant-role ann root");

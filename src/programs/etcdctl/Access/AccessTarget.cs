@@ -39,6 +39,7 @@ internal static class AccessTarget
         }
 
         CheckRanges(now, file);
+        CheckRootIsNotNew(now, file);
         CheckKeepsRootRole(AccessState.Root, now, target, file);
         CheckKeepsRootRole(caller ?? AccessState.Root, now, target, file);
         target.Limits = now.Limits is null ? null : LimitsOf(now, target, file, deletes);
@@ -65,6 +66,19 @@ internal static class AccessTarget
                 throw AccessFile.Mistake(line, range.Key.IsEmpty ? "the key is empty; for all keys, give an empty \"prefix\""
                     : "\"end\" must sort after \"key\"");
             }
+        }
+    }
+
+    /// <summary>
+    /// Nobody knows the password of a user that an import adds. "auth enable" only asks that root exists, and would then lock
+    /// everybody out.
+    /// </summary>
+    private static void CheckRootIsNotNew(AccessState now, AccessFile file)
+    {
+        if (!now.Users.ContainsKey(AccessState.Root) && file.UserLines.TryGetValue(AccessState.Root, out int line))
+        {
+            throw AccessFile.Mistake(line,
+                "the cluster has no user root, and an import cannot give it a password; run \"etcdctl user add root\" first");
         }
     }
 
