@@ -1,3 +1,5 @@
+using Quorate.Protocol.Verdicts;
+
 namespace Quorate.Protocol.Tests;
 
 /// <summary>The test data describes a cluster as a string with one letter for each member: see <see cref="Member"/>.</summary>
