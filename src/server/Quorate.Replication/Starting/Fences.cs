@@ -70,8 +70,11 @@ internal sealed class Fences(MemberOptions options, MemberLogger log)
         // A leader's claim that this member has lost entries is proof only if both have the same lineage. A Go leader does not
         // tell its lineage. If it had missed a restore, it would still lead the old cluster, and its claims would fence all
         // restored members. So a restored or recovered member (IsRebuilt) believes only a leader that runs Quorate, which
-        // HonoursProposalTerms shows.
-        bool isProven = local.Lineage is not { IsRebuilt: true } || local.Transport.HonoursProposalTerms(leader);
+        // HonoursProposalTerms shows, or one that has published itself in the new cluster, and so has not missed the restore.
+        bool hasLeaderJoined = local.Lineage is { IsComplete: true }
+            && local.Cluster.Members.GetValueOrDefault(leader) is { HasPublished: true };
+        bool isProven = local.Lineage is not { IsRebuilt: true } || hasLeaderJoined
+            || local.Transport.HonoursProposalTerms(leader);
         Exception? failure = local.Lifetime.Failure;
         string? advice = failure switch
         {

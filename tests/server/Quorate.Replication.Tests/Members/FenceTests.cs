@@ -36,14 +36,16 @@ public sealed class FenceTests
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void A_restored_member_is_fenced_only_by_a_leader_that_names_its_lineage(bool isGo)
+    [InlineData(false, 0, true)]
+    [InlineData(true, 0, false)]
+    [InlineData(true, 7, true)]
+    public void A_restored_member_is_fenced_only_by_a_leader_that_is_known_to_share_its_lineage(bool isGo, ulong run,
+        bool isFenced)
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b", "c");
         VirtualMember old = cluster.Machines.First(machine => !machine.Running.IsLeader);
         SimulatedDisk restored = old.Disk.Copy(1);
-        new LineageFile(restored.Mount(), "/data/member").Write(Lineage.RestoredElsewhere);
+        new LineageFile(restored.Mount(), "/data/member").Write(Lineage.RestoredElsewhere with { Run = run });
         cluster.Leader.ImitatesGo = isGo;
         cluster.Write(3);
         old.Crash();
@@ -52,7 +54,7 @@ public sealed class FenceTests
         cluster.Until(() => old.Running.Stopped.IsCompleted);
         cluster.Machines.ForEach(machine => machine.Crash());
 
-        Assert.Equal(!isGo, Record.Exception(() => old.Start()) is BootstrapException);
+        Assert.Equal(isFenced, Record.Exception(() => old.Start()) is BootstrapException);
     }
 
     [Theory]
