@@ -70,6 +70,7 @@ public sealed class CompactionPaceTests
         });
         Fill();
         Compact(Member.Keyspace.Revision);
+        _cluster[0].MayRun = null;
 
         for (int round = 0; round < 10; round++)
         {
