@@ -99,7 +99,8 @@ internal readonly record struct StartFacts
 
     /// <summary>
     /// Whether a recovery keeps every acknowledged write. A member that is in every quorum has them all, unless its peer was
-    /// forced meanwhile. So a peer that runs forbids the recovery, whatever it says.
+    /// forced meanwhile. So a peer that runs forbids the recovery, whatever it says. So does a fence, which may record that
+    /// this member has lost entries.
     /// </summary>
-    public bool ForcingIsLossless => IsAlone || (IsInEveryQuorum && !IsPeerRunning);
+    public bool ForcingIsLossless => IsAlone || (IsInEveryQuorum && !IsPeerRunning && !IsFenced);
 }

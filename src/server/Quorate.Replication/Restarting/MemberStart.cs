@@ -193,7 +193,8 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
         }
 
         var fences = new Fences(directory.Options, _log);
-        if (Decide(_facts with { IsFenced = fences.ForbidStart }, stored: null) != StartKind.Force)
+        _facts = _facts with { IsFenced = fences.ForbidStart };
+        if (Decide(_facts, stored: null) != StartKind.Force)
         {
             fences.RepairHistory();
         }

@@ -42,6 +42,7 @@ public sealed class StartRulesTests
     [InlineData($"{Forcing} IsFlagSpent IsAlone", StartKind.Force)]
     [InlineData($"{Forcing} IsFlagSpent IsInEveryQuorum", StartKind.Force)]
     [InlineData($"{Forcing} IsFlagSpent IsInEveryQuorum IsPeerRunning", StartKind.RefuseSpentFlag)]
+    [InlineData($"{Forcing} IsFlagSpent IsInEveryQuorum IsFenced", StartKind.RefuseSpentFlag)]
     internal void The_facts_decide_the_kind_of_start(string facts, StartKind expected) => Assert.Equal(expected,
         StartRules.Decide(With(facts.Split(' ', StringSplitOptions.RemoveEmptyEntries)
             .Select(name => s_facts.Single(fact => fact.Name == name)))));
