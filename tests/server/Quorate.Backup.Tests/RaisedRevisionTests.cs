@@ -63,6 +63,29 @@ public sealed class RaisedRevisionTests
     }
 
     [Fact]
+    public void The_term_rises_if_a_recent_snapshot_is_restored_and_then_one_from_before_the_recovery()
+    {
+        long recovered = RaisedRevision.Above(5, s_today.AddDays(-1), s_today);
+        long first = RaisedRevision.Above(recovered, s_today.AddMinutes(1), s_today.AddMinutes(2));
+        long second = RaisedRevision.Above(5, s_today.AddDays(-1), s_today.AddMinutes(3));
+
+        Assert.Equal(((ulong)first + 1, (ulong)second), (
+            RestoredTerm.OfSnapshot(stored: (ulong)recovered + 1, recovered, bump: first - recovered),
+            RestoredTerm.OfSnapshot(stored: 2, revision: 5, bump: second - 5)));
+    }
+
+    [Theory]
+    [InlineData(-20_000)]
+    [InlineData(1)]
+    public void A_snapshot_file_with_an_impossible_date_does_not_start_a_cluster_ahead_of_the_clock(int days)
+    {
+        long recovered = RaisedRevision.Above(5, s_today.AddDays(-1), s_today.AddHours(-1));
+        DateTimeOffset written = RaisedRevision.TimeOfFile(s_today.AddDays(days), s_today);
+
+        Assert.Equal(RaisedRevision.Above(5, s_today.AddDays(-1), s_today), RaisedRevision.Above(recovered, written, s_today));
+    }
+
+    [Fact]
     public void The_term_of_a_second_restore_does_not_run_ahead_of_the_clock()
     {
         long first = RaisedRevision.Above(5, s_today.AddDays(-1), s_today);

@@ -25,9 +25,9 @@ internal static class SnapshotBumpCommand
     /// <param name="path">A snapshot or a member's database; "-" for standard input.</param>
     public static long BumpFor(string path, TimeSpan timeout)
     {
-        // A pipe has no time of its own, and is taken to be a moment old.
-        DateTime written = path == "-" ? DateTime.UtcNow.AddSeconds(-1) : File.GetLastWriteTimeUtc(path);
         (long lastRow, long current) = new DatabaseInspector(path, timeout).ReadRevisions();
-        return RaisedRevision.Above(current, written, DateTimeOffset.UtcNow) - lastRow;
+        DateTimeOffset now = DateTimeOffset.UtcNow;
+        DateTimeOffset written = RaisedRevision.TimeOfFile(path == "-" ? null : File.GetLastWriteTimeUtc(path), now);
+        return RaisedRevision.Above(current, written, now) - lastRow;
     }
 }

@@ -40,6 +40,14 @@ internal static class RaisedRevision
         return Math.Clamp(sinceSource, least, least + Count(s_longestLead)) + Margin;
     }
 
+    /// <summary>
+    /// Returns when a file was written, as far as its date can be believed. Copies and archives give files any date, and an early
+    /// or future one would start the cluster ahead of the clock. Such a file is taken to be a moment old.
+    /// </summary>
+    /// <param name="date">Null for a pipe.</param>
+    public static DateTimeOffset TimeOfFile(DateTimeOffset? date, DateTimeOffset now) =>
+        date is { } known && known > s_firstDate && known < now ? known : now.AddSeconds(-1);
+
     private static long SinceDate(DateTimeOffset time) => time > s_firstDate && time < s_lastDate ? Count(time - s_firstDate) : 0;
 
     private static long Count(TimeSpan time) => (long)time.TotalMilliseconds * PerMillisecond;

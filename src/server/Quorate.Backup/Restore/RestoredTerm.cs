@@ -29,8 +29,12 @@ internal static class RestoredTerm
     /// The term in the snapshot. etcd 3.4 stores none, so the snapshot's revision is used instead if that is higher. It can stand
     /// in for the term, because an earlier restore that raised the term has raised the revision too.
     /// </param>
-    public static ulong OfSnapshot(ulong stored, long revision, long bump) =>
-        Math.Max(stored, (ulong)revision) + (ulong)Math.Max(bump, Margin);
+    public static ulong OfSnapshot(ulong stored, long revision, long bump)
+    {
+        // A revision that was raised before follows the clock. The term must stay with it, or a later restore could lower it.
+        ulong least = revision > Margin ? RecentElections : Margin;
+        return Math.Max(stored, (ulong)revision) + Math.Max((ulong)bump, least);
+    }
 
     public static ulong OfBackup(BackupCatalog catalog, long revision, DateTimeOffset now) =>
         Above(catalog.Histories.Max(LastRecorded), revision, now);
