@@ -9,15 +9,16 @@ namespace Quorate.Etcdctl.Access;
 internal static class AccessReader
 {
     private const int MaxAttempts = 5;
+    private const string LimitPrefix = "quorate-limit:";
 
-    /// <summary>Each user and role takes a call through the Raft log. Concurrent calls share a write to the disk.</summary>
+    /// <summary>Each user and role takes a call. Concurrent ones share a read barrier, or on Go etcd a sync of the log.</summary>
     private const int ConcurrentCalls = 100;
 
     /// <summary>
     /// Returns the state of one moment, and the ID of the cluster. etcd 3.4 reports no auth revision, so there only a deletion
     /// reveals a concurrent change.
     /// </summary>
-    /// <exception cref="CommandException">Users or roles keep changing.</exception>
+    /// <exception cref="CommandException">Users or roles keep changing, or the member cannot show the limits.</exception>
     public static async Task<(AccessState State, ulong ClusterId)> ReadAsync(EtcdClient client)
     {
         for (int attempt = 0; attempt < MaxAttempts; attempt++)
@@ -62,7 +63,12 @@ internal static class AccessReader
         }
         catch (EtcdException error) when (error.Code == StatusCode.Unimplemented)
         {
-            // Go etcd has no limits.
+            // Go etcd has no limits, but stores those of the Quorate members beside it. A file or a plan must not omit them.
+            if (names.Any(role => role.StartsWith(LimitPrefix, StringComparison.Ordinal)))
+            {
+                throw new CommandException(ExitCodes.Error, "this cluster has limits, which Go etcd cannot show or change. Name "
+                    + $"only Quorate members in --endpoints. If none is left, delete the roles that begin with {LimitPrefix}");
+            }
         }
 
         return (state, users.Header.ClusterId);

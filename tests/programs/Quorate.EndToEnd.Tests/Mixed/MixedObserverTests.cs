@@ -37,6 +37,9 @@ public sealed class MixedObserverTests
                 (await Assert.ThrowsAsync<EtcdException>(() => ann.CallAsync(RootRoleCheck.Start, isRead: true))).Code);
         }
 
+        await ours.RunAsync("--user=root:p", "limit", "set", "prefix", "/a/", "--keys=5");
+        Assert.Contains("/a/", await ours.RunAsync("--user=ann:p", "auth", "export"));
+        Assert.Contains("this cluster has limits", (await theirs.TryAsync("--user=root:p", "auth", "export")).Error);
         await ours.RunAsync("--user=root:p", "auth", "disable");
         await cluster.AssertEqualHashesAsync();
         BucketContents[] contents = await Task.WhenAll(cluster.Members.Select(BucketContents.OfAsync));
