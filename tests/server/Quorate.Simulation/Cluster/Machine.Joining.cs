@@ -74,7 +74,10 @@ internal sealed partial class Machine
 
             _cluster.Trace.Mark(Number, "mounts its disk", "!");
             (_disk, Id) = (disk, id);
-            _mountPoint!.Mounted = Files = IsUp ? disk.Mount() : Files;
+            Files = IsUp ? disk.Mount() : Files;
+
+            // An aged machine has data before its first process, and so before it has a mount point.
+            _mountPoint?.Mounted = Files;
             return true;
         };
     }
