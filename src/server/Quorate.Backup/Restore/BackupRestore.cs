@@ -89,7 +89,7 @@ internal static class BackupRestore
             if (plan.RaisedRevision > 0)
             {
                 progress("removing old revisions");
-                ObsoleteRowPruner.Delete(backend);
+                ObsoleteRowPruner.Delete(backend, keepsMarker: false);
                 backend.Defragment();
             }
             else

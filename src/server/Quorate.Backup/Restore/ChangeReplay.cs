@@ -144,7 +144,7 @@ internal sealed class ChangeReplay
             (_rows, _bytes) = (0, 0);
             if (_revision < _keptFrom && _backend.DataSize > _prunedSize + (_prunedSize / 2))
             {
-                ObsoleteRowPruner.Delete(_backend);
+                ObsoleteRowPruner.Delete(_backend, keepsMarker: true);
                 _prunedSize = _backend.DataSize;
             }
         }

@@ -22,6 +22,7 @@ internal sealed class ObsoleteRowPruner
     private readonly HashSet<UInt128> _seen = [];
     private readonly Backend _backend;
     private readonly int _keysInPass;
+    private readonly bool _keepsMarker;
 
     /// <summary>
     /// The database key of the newest row that this pass has skipped because <c>_seen</c> was full; null if there is none. The
@@ -29,12 +30,21 @@ internal sealed class ObsoleteRowPruner
     /// </summary>
     private byte[]? _nextPass;
 
-    private ObsoleteRowPruner(Backend backend, int keysInPass) => (_backend, _keysInPass) = (backend, keysInPass);
+    private ObsoleteRowPruner(Backend backend, int keysInPass, bool keepsMarker)
+    {
+        _backend = backend;
+        _keysInPass = keysInPass;
+        _keepsMarker = keepsMarker;
+    }
 
-    public static void Delete(Backend backend, int keysInPass = KeysInPass)
+    /// <param name="keepsMarker">
+    /// Whether the empty row stays with which an earlier restore or recovery has raised the revision. A member keeps it through
+    /// all compactions, and includes it in its hashes.
+    /// </param>
+    public static void Delete(Backend backend, bool keepsMarker, int keysInPass = KeysInPass)
     {
         backend.Commit();
-        var rows = new ObsoleteRowPruner(backend, keysInPass);
+        var rows = new ObsoleteRowPruner(backend, keysInPass, keepsMarker);
         for (byte[]? start = []; start is not null;)
         {
             start = rows.Pass(start);
@@ -75,10 +85,9 @@ internal sealed class ObsoleteRowPruner
             {
                 _nextPass ??= cursor.Key.ToArray();
             }
-            else if (!_seen.Add(key) || RevisionKey.Decode(cursor.Key).IsTombstone || cursor.Value.IsEmpty)
+            else if (!_seen.Add(key) || RevisionKey.Decode(cursor.Key).IsTombstone || (cursor.Value.IsEmpty && !_keepsMarker))
             {
-                // The row is obsolete if a newer row of its key was seen, or if it records a deletion. So is an empty row, which
-                // is the marker with which an earlier restore has raised the revision.
+                // The row is obsolete if a newer row of its key was seen, or if it records a deletion.
                 _backend.Delete(Buckets.Key, cursor.Key.ToArray());
             }
         }

@@ -30,9 +30,24 @@ public sealed class ObsoleteRowPrunerTests : IDisposable
             newest[key] = isDeletion ? 0 : revision;
         }
 
-        ObsoleteRowPruner.Delete(backend, keysInPass);
+        ObsoleteRowPruner.Delete(backend, keepsMarker: true, keysInPass);
 
         Assert.Equal(newest.Where(revision => revision > 0).Order(),
             backend.ReadAll(Buckets.Key).Select(row => RevisionKey.Decode(row.Key).Main));
+    }
+
+    [Fact]
+    public void The_row_of_the_last_recovery_stays_because_members_hash_it()
+    {
+        using Backend backend = Backend.Open(LocalFileSystem.Instance, $"{_folder}/db", new BoltOptions { UnsafeNoSync = true });
+        byte[] row = new KeyValue { Key = ByteString.CopyFromUtf8("key") }.ToByteArray();
+        foreach ((long revision, byte[] value) in ((long, byte[])[])[(2, row), (500, []), (1000, []), (1001, row)])
+        {
+            backend.PutRow(revision, 0, isTombstone: false, value);
+        }
+
+        ObsoleteRowPruner.Delete(backend, keepsMarker: true);
+
+        Assert.Equal([1000, 1001], backend.ReadAll(Buckets.Key).Select(each => RevisionKey.Decode(each.Key).Main));
     }
 }
