@@ -62,5 +62,9 @@ internal sealed partial class SimulatedRun
         EndFaults();
         Truth.Expect(_cluster.RunUntil(() => writes.All(write => write.IsCompleted), s_step), "a write at a learner never ends");
         CheckConvergence();
+
+        // Until one of its writes succeeds, a member adds the time for which the lost ones have waited to that of the next.
+        Array.ForEach(learners, learner => ExpectWrite([learner], 12 * ElectionTimeout, "a learner is connected again"));
+        CheckConvergence();
     }
 }
