@@ -66,17 +66,16 @@ internal sealed class CacheProgressCheck(EtcdClient client, KeyRange range, Watc
         }
     }
 
-    /// <summary>
-    /// Returns whether the member runs a version that sends a progress report only after the changes that it covers; null if the
-    /// version could not be read.
-    /// </summary>
+    /// <summary>Returns whether this version of etcd sends a progress report only after the changes that it covers.</summary>
+    public static bool OrdersProgress(string version) => Version.TryParse(version.Split('-', '+')[0], out Version? parsed)
+        && (parsed >= new Version(3, 5, 8) || parsed is { Major: 3, Minor: 4, Build: >= 25 });
+
+    /// <summary>Returns whether the member <see cref="OrdersProgress"/>; null if its version could not be read.</summary>
     private async Task<bool?> AskMemberAsync(CancellationToken cancellation)
     {
         try
         {
-            string text = await client.Connection.GetVersionAsync(reader.Endpoint!, cancellation).ConfigureAwait(false);
-            return Version.TryParse(text.Split('-', '+')[0], out Version? version)
-                && (version >= new Version(3, 5, 8) || version is { Major: 3, Minor: 4, Build: >= 25 });
+            return OrdersProgress(await client.Connection.GetVersionAsync(reader.Endpoint!, cancellation).ConfigureAwait(false));
         }
         catch (RpcException error)
         {

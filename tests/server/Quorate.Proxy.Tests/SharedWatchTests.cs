@@ -28,6 +28,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
 
     private readonly CancellationTokenSource _ending = new(TimeSpan.FromMinutes(1));
     private readonly ScriptedMember _member = new();
+    private readonly VersionedMember _status = new();
     private readonly ScriptedCall _call = new();
     private readonly Account _account = new Accounts(1 << 30).Create();
     private readonly FakeTimeProvider _time = new();
@@ -39,7 +40,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _server = await FakeServer.StartAsync(_member, new LeaderHealth(() => _member.HasLeader));
+        _server = await FakeServer.StartAsync(_member, _status, new LeaderHealth(() => _member.HasLeader));
         _client = Patient.Client(_server.Endpoint);
         _slots = new CatchUpSlots(Slots, _time);
         var shared = new SharedWatches(new ProxyMetrics()) { Slots = _slots, Time = _time };
@@ -258,6 +259,46 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_slow_watcher_catches_up_from_the_events_that_a_progress_report_has_overtaken()
+    {
+        MemberStream shared = await JoinAsync(id: 1);
+        foreach (WatchResponse response in (WatchResponse[])[Progress(9), Change(3, LargeValue), Change(4, LargeValue)])
+        {
+            await shared.Responses.WriteAsync(response);
+        }
+
+        await shared.Closed.WaitAsync(_ending.Token);
+        await ExpectChangeAsync(3);
+
+        await AcceptAsync(startRevision: 4);
+    }
+
+    /// <summary>The old member would answer with its current revision, and the watcher would skip the history.</summary>
+    [Fact]
+    public async Task A_watcher_that_catches_up_asks_for_progress_only_once_the_member_orders_its_reports()
+    {
+        _status.Version = "3.4.23";
+        Create(id: 1, startRevision: 1);
+        MemberStream own = await AcceptAsync(startRevision: 1);
+        Assert.True(await NextAsync() is { Created: true });
+        Task<bool> request = own.Requests.MoveNext(_ending.Token);
+
+        // The second question follows the whole handling of the first answer.
+        await Eventually.HoldsAsync(() =>
+        {
+            _time.Advance(ProgressSupport.Lifetime);
+            return _status.Questions >= 2 || request.IsCompleted;
+        });
+        Assert.False(request.IsCompleted);
+
+        _status.Version = "3.4.25";
+        _time.Advance(ProgressSupport.Lifetime);
+        Assert.True(await request);
+        await own.Responses.WriteAsync(Progress(7));
+        await AcceptAsync(startRevision: 8);
+    }
+
+    [Fact]
     public async Task A_progress_request_that_names_a_watcher_waits_for_no_other_range()
     {
         await JoinAsync(id: 1);
@@ -433,6 +474,21 @@ public sealed class SharedWatchTests : IAsyncLifetime
             Task closed = Task.WhenAny(Task.Delay(Timeout.Infinite, context.CancellationToken));
             Streams.Writer.TryWrite(new MemberStream(requestStream, responseStream, closed, requiresLeader));
             await closed;
+        }
+    }
+
+    private sealed class VersionedMember : Maintenance.MaintenanceBase
+    {
+        private int _questions;
+
+        public string Version { get; set; } = "3.5.30";
+
+        public int Questions => Volatile.Read(ref _questions);
+
+        public override Task<StatusResponse> Status(StatusRequest request, ServerCallContext context)
+        {
+            Interlocked.Increment(ref _questions);
+            return Task.FromResult(new StatusResponse { Version = Version });
         }
     }
 

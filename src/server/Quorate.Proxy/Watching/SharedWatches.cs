@@ -15,6 +15,8 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
 
     public TimeProvider Time { get; init; } = TimeProvider.System;
 
+    public ProgressSupport Progress => field ??= new ProgressSupport(Time);
+
     public CatchUpSlots Slots { get; init; } = new(CatchUpSlots.CountFor(MemoryBudget.DefaultLimit), TimeProvider.System);
 
     /// <summary>

@@ -109,6 +109,12 @@ internal sealed class Watcher
             WatchResponse? own = Select(response);
             if (own is not null && !_stream.Answers.TryAdd(own, _request.Fragment))
             {
+                // The watcher must catch up from these events, even if a progress report has overtaken them.
+                if (own.Events.Count > 0)
+                {
+                    Next = own.Events[0].Kv.ModRevision;
+                }
+
                 return false;
             }
 
@@ -235,7 +241,7 @@ internal sealed class Watcher
                 if (response.Created)
                 {
                     await ConfirmAsync(response).ConfigureAwait(false);
-                    asking = AskAsync(reader, caughtUp.Token);
+                    asking = AskAsync(reader, slot, caughtUp.Token);
                     if (request.StartRevision > response.Header.Revision + 1)
                     {
                         // The watch starts at a future revision and may get no response for a long time, so free its slot for
@@ -330,16 +336,31 @@ internal sealed class Watcher
 
     /// <summary>
     /// Requests progress reports at growing intervals. Without them, a range without changes would never show that the watcher is
-    /// up to date.
+    /// up to date. A member whose report would skip the history is not asked. The watcher then keeps its own watch until it gets
+    /// an event or a periodic notification.
     /// </summary>
-    private static async Task AskAsync(WatchReader reader, CancellationToken cancellation)
+    private async Task AskAsync(WatchReader reader, CatchUpSlots.Slot slot, CancellationToken cancellation)
     {
         try
         {
             for (TimeSpan pause = s_firstPause; ; pause = DoublingPause.After(pause, s_maxPause))
             {
                 await Task.Delay(pause, cancellation).ConfigureAwait(false);
-                await reader.RequestProgressAsync().ConfigureAwait(false);
+                if (reader.Endpoint is not { } asked)
+                {
+                    continue;
+                }
+
+                bool? isOrdered = await _shared.Progress.IsOrderedAsync(_stream.Client, asked).WaitAsync(cancellation)
+                    .ConfigureAwait(false);
+                if (isOrdered == false)
+                {
+                    slot.Dispose();
+                }
+                else if (isOrdered == true && reader.Endpoint == asked)
+                {
+                    await reader.RequestProgressAsync().ConfigureAwait(false);
+                }
             }
         }
         catch (OperationCanceledException)
@@ -372,10 +393,10 @@ internal sealed class Watcher
         _header = response.Header;
         Reached = Math.Max(Reached, RevisionOf(response));
         Reported = queued is null ? Reported : RevisionOf(queued);
-        Next = Math.Max(Next, Reached + 1);
+        Next = Math.Max(Next, RevisionOf(response) + 1);
         if (queued is { Events.Count: > 0 })
         {
-            _firstWanted = RevisionOf(queued) + 1;
+            Next = _firstWanted = RevisionOf(queued) + 1;
         }
     }
 }
