@@ -7,6 +7,7 @@ using Quorate.Replication.Membership;
 using Quorate.Replication.Restarting;
 using Quorate.Replication.Starting;
 using Quorate.Server.Replication;
+using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
 using Quorate.Storage.Wal;
@@ -50,6 +51,7 @@ public sealed class DirectoryJudgementTests : IDisposable
         RunAs("3.6", [.. s_voters, .. s_former]);
         string[] before = ReadContents();
 
+        Assert.Throws<BootstrapException>(() => StartMember());
         BootstrapException refusal = Assert.Throws<BootstrapException>(() => StartMember());
         (int code, string output) = Utl("check", Data, "--target-version=3.6");
 
@@ -83,11 +85,22 @@ public sealed class DirectoryJudgementTests : IDisposable
         Assert.Equal([.. s_voters, 4], StartMember());
     }
 
-    [Fact]
-    public void A_directory_on_which_Quorate_has_run_opens_with_such_members()
+    /// <summary>A member learns no lineage from a Go leader, so its commits may be all that it leaves.</summary>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void A_directory_on_which_Quorate_has_run_opens_with_such_members(bool hasLineage)
     {
         RunAs("3.6", [.. s_voters, .. s_former]);
-        new LineageFile(s_files, $"{Data}/member").Write(Lineage.Inherited(1));
+        if (hasLineage)
+        {
+            new LineageFile(s_files, $"{Data}/member").Write(Lineage.Inherited(1));
+        }
+        else
+        {
+            Append(new Entry(2, 5, EntryType.Normal, default));
+            Commit(backend => backend.SetConsistentIndex(5, 2));
+        }
 
         Assert.Contains("Quorate starts on it", Utl("check", Data).Output);
         Assert.Equal(6, StartMember().Length);
@@ -178,7 +191,23 @@ public sealed class DirectoryJudgementTests : IDisposable
         }
     });
 
+    /// <summary>Changes the database as Go etcd does, which writes no checksum into the root page, nor says that it has.</summary>
     private void Edit(Action<Backend> change)
+    {
+        Commit(change);
+        byte[] file = File.ReadAllBytes(Database);
+        int size = BoltMeta.TryRead(file.AsSpan(BoltMeta.Offset), out _)!.Value.PageSize;
+        foreach (int start in (int[])[BoltMeta.Offset, size + BoltMeta.Offset])
+        {
+            int root = (int)BoltMeta.TryRead(file.AsSpan(start), out _)!.Value.Root;
+            Array.Clear(file, ((root + 1) * size) - PageChecksums.Size, PageChecksums.Size);
+            Array.Clear(file, start + BoltMeta.Size, BoltMeta.SizeWithMarks - BoltMeta.Size);
+        }
+
+        File.WriteAllBytes(Database, file);
+    }
+
+    private void Commit(Action<Backend> change)
     {
         using Backend backend = Backend.Open(s_files, Database);
         change(backend);
@@ -192,15 +221,8 @@ public sealed class DirectoryJudgementTests : IDisposable
         log.Sync();
     }
 
-    /// <summary>Each opening of a database commits an empty transaction, so this has its rows, not its bytes.</summary>
-    private string[] ReadContents()
-    {
-        using Backend backend = Backend.Open(s_files, Database);
-        IEnumerable<string> rows = Buckets.All.SelectMany(bucket => backend.ReadAll(bucket))
-            .Select(row => $"{Convert.ToHexString(row.Key)} {Convert.ToHexString(row.Value)}");
-        return [.. Directory.GetFiles(Data, "*", SearchOption.AllDirectories).Where(path => Path.GetFileName(path) != "db")
-            .Order(StringComparer.Ordinal).Select(path => $"{path} {Crc32C.Update(0, File.ReadAllBytes(path))}"), .. rows];
-    }
+    private string[] ReadContents() => [.. Directory.GetFiles(Data, "*", SearchOption.AllDirectories)
+        .Order(StringComparer.Ordinal).Select(path => $"{path} {Crc32C.Update(0, File.ReadAllBytes(path))}")];
 
     /// <summary>Starts the first member without any peer, stops it, and returns the members that it has listed.</summary>
     private ulong[] StartMember()

@@ -52,9 +52,10 @@ internal sealed partial class Backend : IDisposable
         _options = options;
         _indexFiles = indexFiles;
 
-        // Create the buckets and commit. On a nearly full disk, skip that if the buckets exist, because the member may have no
-        // space for a commit until it has opened its log.
-        if (!DiskFullRetryFileSystem.IsLow(files) || !HasAllBuckets(database))
+        // A complete database stays as it is. The member may refuse it, or have no space for a commit until it has opened its log.
+        bool isComplete = HasAllBuckets(database);
+        WasLastWrittenByQuorate = database.HasSealedRoot;
+        if (!isComplete)
         {
             using BoltWriteTransaction transaction = database.BeginWrite();
             foreach (byte[] name in Buckets.All)
@@ -89,6 +90,9 @@ internal sealed partial class Backend : IDisposable
     internal long DataSize => _database.DataSize;
 
     public int OpenReads => _database.OpenReads;
+
+    /// <summary>Whether Quorate, and not etcd, had made the last commit when the database was opened.</summary>
+    public bool WasLastWrittenByQuorate { get; }
 
     /// <summary>The index of the last log entry whose changes are all in this store, committed or not.</summary>
     public ulong ConsistentIndex => Volatile.Read(ref _consistentIndex);

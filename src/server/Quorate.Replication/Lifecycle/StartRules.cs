@@ -66,7 +66,7 @@ internal readonly record struct StartFacts
     /// <summary>Whether the database lists members that Raft does not have. They would count as voters that are down.</summary>
     public bool ListsFormerMembers { get; init; }
 
-    /// <summary>Whether the directory has <c>member/history</c>, which only Quorate writes.</summary>
+    /// <summary>Whether Quorate has made the last commit, or has written <c>member/history</c>.</summary>
     public bool HasRunQuorate { get; init; }
 
     /// <summary>Whether the last start had --force-new-cluster too, as <c>member/forced</c> records.</summary>

@@ -16,6 +16,7 @@ internal sealed class StoredState
     private readonly MemberOptions _options;
     private readonly Snapshot? _snapshot;
     private readonly bool _isComplete;
+    private readonly bool _hasRunQuorate;
 
     /// <param name="before">
     /// The snapshot that precedes the log's entries, if any, and whether that snapshot and the entries together contain every
@@ -26,6 +27,7 @@ internal sealed class StoredState
     {
         (_snapshot, _isComplete) = before;
         _options = options;
+        _hasRunQuorate = backend.WasLastWrittenByQuorate || options.Record.Lineage.Exists;
         Start = start;
         Entries = log.Entries;
         HardState = log.HardState;
@@ -132,7 +134,7 @@ internal sealed class StoredState
         HasUnconfirmedMembers = HasUnconfirmedMembers,
         HasLostLogEnd = DatabaseIndex > LastIndex,
         ListsFormerMembers = FormerMembers.Length > 0,
-        HasRunQuorate = _options.Record.Lineage.Exists,
+        HasRunQuorate = _hasRunQuorate,
         IsFlagSpent = _options.Record.Forced.Exists,
         IsPeerRunning = _options.Record.HasPeerGoneOn,
         IsRemoved = Recovery.IsRemoved,

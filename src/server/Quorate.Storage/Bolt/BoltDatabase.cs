@@ -108,6 +108,11 @@ internal sealed unsafe partial class BoltDatabase : IDisposable
     public UInt128 StoredIndexId => _meta.StoredIndexId;
 
     /// <summary>
+    /// Whether the root page, which every commit writes anew, has a checksum of Quorate's. That page must have been read.
+    /// </summary>
+    public bool HasSealedRoot => !_checksums.IsUnsealed(_meta.Root);
+
+    /// <summary>
     /// Whether some pages have not been checked since the database was opened. Until <see cref="SearchStep"/> has checked them
     /// all, pages that were free when the database was opened are not reused.
     /// </summary>
