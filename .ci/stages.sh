@@ -9,6 +9,7 @@ declare -A prerequisites=(
 
 # From Debian. .ci/interop and .ci/image install more.
 declare -A packages=(
+  [lint]=pyflakes3
   [unit]="openssl python3"
   [native]="gcc zlib1g-dev"
   [docs]=python3
@@ -35,15 +36,18 @@ client_simulator=tests/client/Quorate.Client.Simulation/bin/Release/net10.0/Quor
 fresh_seed=$((RANDOM * 32768 + RANDOM))
 
 stage_lint() {
-  local scripts
+  local scripts python
   check "installation of the linters" .ci/tools linters console
   PATH=$PWD/artifacts/linters/bin:$PATH
   mapfile -t scripts < <(git grep --untracked -lE '^#(!.*[/ ](ba)?sh$| shellcheck shell=)' -- ':!*.md' ':!*.cs')
   check shellcheck shellcheck "${scripts[@]}"
+  mapfile -t python < <(git ls-files -co --exclude-standard '*.py'; git grep --untracked -l '^#!.*python' -- ':!*.py' ':!*.md')
+  check pyflakes pyflakes3 "${python[@]}"
   check actionlint actionlint
   check "planted bugs still apply" tests/plant-bugs --check
   check "the logic of .ci/run" .ci/test-run
   check "types, rules and format of the console" npm run --silent --prefix src/programs/console check
+  check "rules of the JavaScript in tests" npm run --silent --prefix src/programs/console check-tests
   # The build runs the style rules and the analyzers of `dotnet format`, and a test checks the order of the imports.
   check "dotnet format" dotnet format whitespace --folder --verify-no-changes --exclude '**/obj/**' '**/bin/**' artifacts
 }
