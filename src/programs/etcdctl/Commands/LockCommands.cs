@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Quorate.Client;
 using Quorate.Client.Leasing;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;
 
@@ -50,7 +51,11 @@ internal static class LockCommands
         }
 
         using var signals = new SignalCancellation { SwallowsAll = true };
-        await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
+        EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
+
+        // The end of the process closes the connection. Disposing the client would first cancel its open streams, and .NET
+        // formats a stack trace for each, which costs a fifth of this command's processor time.
+        await using EtcdClient? disposed = ProcessWatchdog.OwnsProcess ? null : client;
         await using HeldLockOrLeadership held =
             await HeldLockOrLeadership.AcquireAsync(client, GoText.ToBytes(context.Arguments[0]), "",
             context.Flags.Get(s_ttl), RenewalOf(context), signals.Token).ConfigureAwait(false);
