@@ -14,7 +14,8 @@ internal sealed class SpareRun : IRun
 {
     private const int MaxInterruptions = 3;
 
-    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(6);
+    /// <summary>It must be well above the time that a replacement takes anyway, or one that comes too early would pass.</summary>
+    public static readonly TimeSpan Patience = TimeSpan.FromSeconds(12);
 
     private static readonly TimeSpan s_tick = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan s_limit = TimeSpan.FromSeconds(240);
@@ -91,7 +92,13 @@ internal sealed class SpareRun : IRun
                 Destroy(voter);
                 break;
             case 2:
-                // The whole cluster is down or divided, and one voter returns a little later.
+                // The whole cluster is down or divided, and one voter returns a little later. It may also have left earlier.
+                if (_random.Chance(0.5))
+                {
+                    voter.Crash(CrashLoss.None);
+                    await RunForAsync(_random.Seconds(0.2, 2));
+                }
+
                 bool isDivided = _random.Chance(0.6);
                 Array.ForEach(Voters, isDivided ? Isolate : host => host.Crash(CrashLoss.None));
                 await RunForAsync(Patience + time);
