@@ -33,7 +33,7 @@ Row[] known =
 [
     .. GoRows.All, .. Rows.All, .. ProcessRows.All, .. FailoverRows.All, .. JoinRows.All, .. TenantRows.All, .. FleetRows.All,
     .. ObservingRows.All, .. MaintenanceRows.All, .. ListRows.All, .. ApiServerRows.All, .. ScaleRows.All, ReplicaRow.Row,
-    .. ChurnRows.All, .. CommandRows.All,
+    .. ChurnRows.All, .. CommandRows.All, .. WatchedUpdateRows.All,
 ];
 if (args.Length < 2 || args[0] is "--tls" or "--profile" or "--chart" or "--round-trips")
 {

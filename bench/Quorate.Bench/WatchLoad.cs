@@ -14,11 +14,18 @@ public sealed class WatchLoad : IDisposable
     private readonly List<LeanConnection> _connections = [];
     private readonly List<Thread> _threads = [];
     private long _received;
+    private long _receivedBytes;
 
     /// <summary>Creates watchers and returns when the server has acknowledged all.</summary>
     /// <param name="key">What the watcher of a number watches.</param>
     /// <param name="connect">Opens a connection; by default they are spread over the members, without a user.</param>
     public WatchLoad(ServerUnderTest server, int watchers, Func<int, ByteString> key, Func<LeanConnection>? connect = null)
+        : this(server, watchers, number => Requests.WatchOf(key(number)), connect)
+    {
+    }
+
+    /// <summary>The same with a whole request for the watcher of each number.</summary>
+    public WatchLoad(ServerUnderTest server, int watchers, Func<int, WatchRequest> request, Func<LeanConnection>? connect = null)
     {
         _server = server;
         int streams = Math.Min(watchers, Connections * StreamsPerConnection);
@@ -28,7 +35,7 @@ public sealed class WatchLoad : IDisposable
                 ?? new LeanConnection(server.Addresses[index % server.Addresses.Count], 2379, Requests.Watch);
             _connections.Add(connection);
             int first = index;
-            var thread = new Thread(() => Run(connection, first, streams, watchers, key)) { IsBackground = true };
+            var thread = new Thread(() => Run(connection, first, streams, watchers, request)) { IsBackground = true };
             _threads.Add(thread);
             thread.Start();
         }
@@ -38,6 +45,9 @@ public sealed class WatchLoad : IDisposable
 
     /// <summary>Messages so far, those included that acknowledge a watcher.</summary>
     public long Received => Interlocked.Read(ref _received);
+
+    /// <summary>The bytes of all messages so far.</summary>
+    public long ReceivedBytes => Interlocked.Read(ref _receivedBytes);
 
     /// <summary>Puts a key that all watch, again when all have heard of it.</summary>
     public Figure[] FanOut(int watchers, ByteString key, TimeSpan duration)
@@ -95,7 +105,7 @@ public sealed class WatchLoad : IDisposable
         }
     }
 
-    private void Run(LeanConnection connection, int index, int streams, int watchers, Func<int, ByteString> key)
+    private void Run(LeanConnection connection, int index, int streams, int watchers, Func<int, WatchRequest> request)
     {
         const int Batch = 500;
         var counters = new Dictionary<uint, MessageCounter>();
@@ -115,13 +125,14 @@ public sealed class WatchLoad : IDisposable
                 int count = counters[stream].Take(data);
                 acknowledged += count;
                 Interlocked.Add(ref _received, count);
+                Interlocked.Add(ref _receivedBytes, data.Length);
             }, _ => { });
             for (int sent = 0; sent < numbers.Length;)
             {
                 int end = Math.Min(sent + Batch, numbers.Length);
                 for (; sent < end; sent++)
                 {
-                    connection.Send(own[sent % own.Length], Requests.WatchOf(key(numbers[sent])).ToByteArray());
+                    connection.Send(own[sent % own.Length], request(numbers[sent]).ToByteArray());
                 }
 
                 connection.Flush();
