@@ -47,7 +47,67 @@ public sealed class ZeroCopyRequestParserTests
         }
     }
 
-    private static InternalRaftRequest? Outcome(Func<InternalRaftRequest> parse)
+    [Fact]
+    public void Of_a_call_only_a_value_that_is_nearly_the_whole_message_refers_to_its_bytes()
+    {
+        TxnRequest update = UpdateOf(valueSize: 300_000);
+        byte[] message = update.ToByteArray();
+
+        var parsed = ZeroCopyRequestParser.ParseCall<TxnRequest>(message);
+
+        Assert.Equal(update, parsed);
+        Assert.True(parsed.Success[0].RequestPut.Value.Span.Overlaps(message));
+        Array.Clear(message);
+        Assert.Equal(UpdateOf(valueSize: 300_000, fill: 0), parsed);
+    }
+
+    [Theory]
+    [InlineData(300_000, 5000)]
+    [InlineData(5000, 300_000)]
+    [InlineData(10, 300_000)]
+    public void A_call_with_other_large_fields_does_not_keep_its_message_alive(int valueSize, int keySize)
+    {
+        TxnRequest update = UpdateOf(valueSize);
+        update.Success[0].RequestPut.Key = ByteString.CopyFrom(Enumerable.Repeat((byte)'k', keySize).ToArray());
+        byte[] message = update.ToByteArray();
+
+        var parsed = ZeroCopyRequestParser.ParseCall<TxnRequest>(message);
+        Array.Clear(message);
+
+        Assert.Equal(update, parsed);
+    }
+
+    [Fact]
+    public void A_damaged_call_has_the_same_outcome_as_with_the_library()
+    {
+        byte[] intact = UpdateOf(valueSize: 5000, fill: 0).ToByteArray();
+        foreach (int index in Enumerable.Range(0, intact.Length).Where(index => intact[index] != 0))
+        {
+            for (int damage = 0; damage <= byte.MaxValue; damage++)
+            {
+                byte[] message = [.. intact];
+                message[index] = (byte)damage;
+
+                Assert.Equal(Outcome(() => TxnRequest.Parser.ParseFrom(message.AsSpan())),
+                    Outcome(() => ZeroCopyRequestParser.ParseCall<TxnRequest>(message)));
+            }
+        }
+    }
+
+    /// <summary>Returns the transaction with which Kubernetes updates an object.</summary>
+    private static TxnRequest UpdateOf(int valueSize, byte fill = 1)
+    {
+        var put = new PutRequest(s_put) { Value = ByteString.CopyFrom(Enumerable.Repeat(fill, valueSize).ToArray()) };
+        return new TxnRequest
+        {
+            Compare = { new Compare { Key = put.Key, Target = Compare.Types.CompareTarget.Mod, ModRevision = 2 } },
+            Success = { new RequestOp { RequestPut = put } },
+            Failure = { new RequestOp { RequestRange = new() { Key = put.Key } } },
+        };
+    }
+
+    private static T? Outcome<T>(Func<T> parse)
+        where T : class
     {
         try
         {

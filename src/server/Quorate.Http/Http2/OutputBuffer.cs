@@ -42,7 +42,7 @@ internal sealed class OutputBuffer
 
     public static void Return(byte[] bytes)
     {
-        if (bytes.Length is > 0 and <= PooledBytes.MaxPooled)
+        if (PooledBytes.IsPooled(bytes))
         {
             WeakArrayPool.Return(bytes);
         }

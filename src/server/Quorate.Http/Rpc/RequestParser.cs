@@ -14,7 +14,9 @@ namespace Quorate.Http.Rpc;
 /// short.
 /// </summary>
 /// <param name="errorPrefix">The beginning of gRPC's error text for a malformed message.</param>
-internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver observer, string errorPrefix)
+/// <param name="zeroCopyReader">Replaces the reader for a message that will never change, and may refer to its bytes.</param>
+internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver observer, string errorPrefix,
+    Func<ReadOnlyMemory<byte>, T>? zeroCopyReader = null)
     where T : class
 {
     /// <summary>
@@ -60,6 +62,7 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
     }
 
     /// <summary>Parses a message with its prefix. Returns the request, and its size after decompression in bytes.</summary>
+    /// <param name="frame">In <see cref="PooledBytes"/>. Afterwards the caller may return them, but not change them.</param>
     public async Task<(T Request, int Size)> ParseAsync(ArraySegment<byte> frame, GrpcCall call, Job job)
     {
         int length = MessagePrefix.Open(frame, observer.MaxReceiveBytes, call.IsCompressed).Length;
@@ -68,7 +71,10 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
         call.ThrowIfCancelled();
         if (frame[0] == 0)
         {
-            return (Parse(message, PartsOf(message), call), length);
+            // The request outlives the frame, and its value is what this member stores. So it may refer only to an array outside
+            // the pool: that was filled once, before this call, and nobody can rent it or write to it again.
+            ReadOnlyMemory<byte> immutable = PooledBytes.IsPooled(frame.Array!) ? default : message;
+            return (Parse(message, PartsOf(message), call, immutable), length);
         }
 
         message = await RequestDecompression.DecompressAsync(message, observer.MaxReceiveBytes, call, job).ConfigureAwait(false);
@@ -89,7 +95,8 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
 
     private static int PartsOf(ReadOnlySpan<byte> message) => typeof(T) == typeof(TxnRequest) ? TxnPartCounter.Count(message) : 0;
 
-    private T Parse(ReadOnlySpan<byte> message, int parts, GrpcCall call)
+    /// <param name="immutable">The same bytes if they will never change; otherwise empty.</param>
+    private T Parse(ReadOnlySpan<byte> message, int parts, GrpcCall call, ReadOnlyMemory<byte> immutable = default)
     {
         observer.Received(call, message.Length);
         if (parts > 0)
@@ -100,7 +107,7 @@ internal sealed class RequestParser<T>(MessageReader<T> reader, CallObserver obs
 
         try
         {
-            T request = reader(message);
+            T request = immutable.IsEmpty || zeroCopyReader is null ? reader(message) : zeroCopyReader(immutable);
             _schema ??= request is IMessage parsed ? WireSchema.Of(parsed.Descriptor) : null;
             return _schema is { } schema && WireTypeCheck.FindError(message, schema) is { } error
                 ? throw Malformed(error)

@@ -10,11 +10,12 @@ namespace Quorate.Http.Rpc;
 /// thread that reads the connection, so a cheap call never waits in a queue. A handler with much work must do it in turns of the
 /// fair scheduler.
 /// </summary>
-internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TRequest> reader, CallObserver observer)
-    : ObservedGrpcMethod(path, observer)
+/// <param name="zeroCopyReader">See <see cref="RequestParser{T}"/>.</param>
+internal abstract class UnaryMethod<TRequest>(string path, MessageReader<TRequest> reader, CallObserver observer,
+    Func<ReadOnlyMemory<byte>, TRequest>? zeroCopyReader = null) : ObservedGrpcMethod(path, observer)
     where TRequest : class
 {
-    private readonly RequestParser<TRequest> _parser = new(reader, observer, "error unmarshalling request");
+    private readonly RequestParser<TRequest> _parser = new(reader, observer, "error unmarshalling request", zeroCopyReader);
 
     public override void Start(GrpcStreamBase stream, ReadOnlySpan<byte> frame)
     {

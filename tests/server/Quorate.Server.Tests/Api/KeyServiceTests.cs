@@ -30,6 +30,23 @@ public sealed class KeyServiceTests : IAsyncLifetime
         Assert.Equal((5L, 5L, 1L), (pair.CreateRevision, pair.ModRevision, pair.Version));
     }
 
+    [Theory]
+    [InlineData(70_000)]
+    [InlineData(300_000)]
+    public void Large_values_of_puts_and_transactions_are_stored_as_they_were_sent(int size)
+    {
+        var random = new Random(1);
+        ByteString[] values = [.. random.GetItems<byte>([1, 2, 3], 4 * size).Chunk(size).Select(ByteString.CopyFrom)];
+        PutRequest[] puts = [.. values.Select((value, index) => new PutRequest { Key = Bytes($"k{index}"), Value = value })];
+
+        _server.Keys.Put(puts[0]);
+        _server.Keys.Txn(new TxnRequest { Success = { new RequestOp { RequestPut = puts[1] } } });
+        _server.Keys.Txn(new TxnRequest { Success = { puts[2..].Select(put => new RequestOp { RequestPut = put }) } });
+
+        RangeResponse all = _server.Keys.Range(new RangeRequest { Key = Bytes("k"), RangeEnd = Bytes("l") });
+        Assert.Equal(values, all.Kvs.Select(pair => pair.Value));
+    }
+
     [Fact]
     public void A_range_response_has_the_keys_in_the_range_their_count_and_a_complete_header()
     {
