@@ -299,6 +299,20 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_watcher_that_starts_at_the_next_revision_shares_a_watch_without_a_report()
+    {
+        _status.Version = "3.4.23";
+        Create(id: 1, startRevision: 2);
+        MemberStream own = await AcceptAsync(startRevision: 2);
+        Assert.True(await NextAsync() is { Created: true });
+
+        await own.Closed.WaitAsync(_ending.Token);
+        MemberStream shared = await AcceptAsync(startRevision: 2);
+        await shared.Responses.WriteAsync(Change(2));
+        await ExpectChangeAsync(2);
+    }
+
+    [Fact]
     public async Task A_progress_request_that_names_a_watcher_waits_for_no_other_range()
     {
         await JoinAsync(id: 1);

@@ -184,9 +184,10 @@ internal class ClusterConnection : IAsyncDisposable
 
     /// <summary>Returns the version of the member at an endpoint.</summary>
     /// <exception cref="RpcException">The member does not answer, or the user may not ask.</exception>
-    public async Task<string> GetVersionAsync(Endpoint endpoint, CancellationToken cancellation)
+    /// <param name="token">The token of a proxy's client; null for this client's own.</param>
+    public async Task<string> GetVersionAsync(Endpoint endpoint, CancellationToken cancellation, string? token = null)
     {
-        CallOptions options = ToOptions(Volatile.Read(ref _token), Options.UtcNow + Options.ConnectTimeout, cancellation);
+        CallOptions options = ToOptions(token ?? Token, Options.UtcNow + Options.ConnectTimeout, cancellation);
         return (await new Maintenance.MaintenanceClient(endpoint.Connection.Calls).StatusAsync(new StatusRequest(), options)
             .ConfigureAwait(false)).Version;
     }

@@ -17,22 +17,24 @@ internal sealed class ProgressSupport(TimeProvider time)
     private readonly ConcurrentDictionary<Endpoint, Answer> _answers = [];
 
     /// <summary>Returns whether the member's reports can be relied on; null if it could not be asked.</summary>
-    public Task<bool?> IsOrderedAsync(EtcdClient client, Endpoint endpoint)
+    /// <param name="stream">The stream whose token is used to ask.</param>
+    public Task<bool?> IsOrderedAsync(ClientWatchStream stream, Endpoint endpoint)
     {
         if (!_answers.TryGetValue(endpoint, out Answer answer) || time.GetElapsedTime(answer.AskedAt) >= Lifetime
             || answer.IsOrdered is { IsCompletedSuccessfully: true, Result: null })
         {
-            _answers[endpoint] = answer = new Answer(time.GetTimestamp(), AskAsync(client, endpoint));
+            _answers[endpoint] = answer = new Answer(time.GetTimestamp(), AskAsync(stream, endpoint));
         }
 
         return answer.IsOrdered;
     }
 
-    private static async Task<bool?> AskAsync(EtcdClient client, Endpoint endpoint)
+    private static async Task<bool?> AskAsync(ClientWatchStream stream, Endpoint endpoint)
     {
         try
         {
-            string version = await client.Connection.GetVersionAsync(endpoint, CancellationToken.None).ConfigureAwait(false);
+            string version = await stream.Client.Connection.GetVersionAsync(endpoint, CancellationToken.None, stream.Caller)
+                .ConfigureAwait(false);
             return CacheProgressCheck.OrdersProgress(version);
         }
         catch (RpcException error)

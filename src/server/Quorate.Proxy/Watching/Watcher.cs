@@ -249,7 +249,8 @@ internal sealed class Watcher
                         slot.Dispose();
                     }
 
-                    if (request.StartRevision != 0)
+                    bool startsNow = !_hasFallenBehind && request.StartRevision == response.Header.Revision + 1;
+                    if (request.StartRevision != 0 && !startsNow)
                     {
                         // Do not join the shared watch yet: only the response after the confirmation shows whether the start
                         // revision was compacted.
@@ -351,7 +352,7 @@ internal sealed class Watcher
                     continue;
                 }
 
-                bool? isOrdered = await _shared.Progress.IsOrderedAsync(_stream.Client, asked).WaitAsync(cancellation)
+                bool? isOrdered = await _shared.Progress.IsOrderedAsync(_stream, asked).WaitAsync(cancellation)
                     .ConfigureAwait(false);
                 if (isOrdered == false)
                 {
