@@ -100,8 +100,9 @@ internal sealed class Etcd
     }
 
     /// <summary>Starts new members from a snapshot. The caller must have stopped the old members.</summary>
+    /// <param name="origin">The history in which the snapshot was taken.</param>
     /// <param name="bump">The value of --bump-revision. If not 0, all earlier revisions are also marked as compacted.</param>
-    public void Restore(byte[] database, long bump, bool hasNewToken)
+    public void Restore(byte[] database, History origin, long bump, bool hasNewToken)
     {
         Cluster = NewCluster();
         NewTokens += hasNewToken ? 1UL : 0;
@@ -117,6 +118,10 @@ internal sealed class Etcd
             using Mvcc.RangeResult state = Machines[0].Member!.Keyspace.Range(all);
             Cluster.Truth.ContinueFrom(state.Revision);
             History.BeginAt(state.Revision, state.ToResponse().Kvs);
+            if (bump == 0)
+            {
+                History.Inherit(origin);
+            }
         });
         if (bump == 0 && !hasNewToken)
         {

@@ -4,7 +4,7 @@ using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Client.Simulation.Core;
 
-/// <summary>All key changes that the members have applied since the cluster was created or restored.</summary>
+/// <summary>All key changes that the members have applied, or have got with the snapshot of a restore.</summary>
 internal sealed class History
 {
     private readonly SortedDictionary<string, List<(long Revision, KeyValue? Pair)>> _versions = new(StringComparer.Ordinal);
@@ -30,6 +30,19 @@ internal sealed class History
         foreach (KeyValue pair in pairs)
         {
             _versions[pair.Key.ToStringUtf8()] = [(pair.ModRevision, pair)];
+        }
+    }
+
+    /// <summary>Takes over the changes up to the first revision, which a restored cluster can still send to a watcher.</summary>
+    public void Inherit(History origin)
+    {
+        _changes.AddRange(origin._changes.Where(change => change.Revision <= Revision));
+        foreach ((string key, List<(long Revision, KeyValue? Pair)> versions) in origin._versions)
+        {
+            if (versions[0].Revision <= Revision)
+            {
+                _versions[key] = versions.FindAll(version => version.Revision <= Revision);
+            }
         }
     }
 

@@ -19,7 +19,7 @@ internal sealed class Nemesis(Scene scene)
     private static readonly TimeSpan s_callLimit = TimeSpan.FromSeconds(10);
 
     private readonly Random _random = scene.World.NewRandom();
-    private byte[]? _snapshot;
+    private (byte[] Database, History Origin)? _snapshot;
 
     private World World => scene.World;
 
@@ -128,7 +128,7 @@ internal sealed class Nemesis(Scene scene)
                 await TakeSnapshotAsync(machine);
                 break;
             case Fault.Restore:
-                await RestoreAsync(_snapshot, time);
+                await RestoreAsync(_snapshot.Value, time);
                 break;
         }
     }
@@ -176,20 +176,21 @@ internal sealed class Nemesis(Scene scene)
     {
         if (machine.IsServing)
         {
+            History origin = Etcd.History;
             using BoltReadTransaction snapshot = await machine.Member!.SnapshotAsync(CancellationToken.None);
             using var database = new MemoryStream();
             snapshot.CopyTo(part => database.Write(part));
-            _snapshot = database.ToArray();
+            _snapshot = (database.ToArray(), origin);
         }
     }
 
-    private async Task RestoreAsync(byte[] snapshot, TimeSpan outage)
+    private async Task RestoreAsync((byte[] Database, History Origin) snapshot, TimeSpan outage)
     {
         (long bump, bool hasNewToken) = (_random.Pick(0, Bump * Etcd.Histories.Count), _random.Chance(0.5));
         World.Write("nemesis", $"restores with a bump of {bump} and {(hasNewToken ? "a new" : "the same")} token");
         Etcd.Stop();
         Break(_ => true);
         await World.SleepAsync(outage);
-        Etcd.Restore(snapshot, bump, hasNewToken);
+        Etcd.Restore(snapshot.Database, snapshot.Origin, bump, hasNewToken);
     }
 }
