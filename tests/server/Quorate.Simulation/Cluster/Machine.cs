@@ -75,6 +75,9 @@ internal sealed partial class Machine
     /// <summary>Whether the machine has been given its --initial-cluster setting.</summary>
     public bool IsKnown => _initialCluster.Count > 0;
 
+    /// <summary>The names in this machine's --initial-cluster.</summary>
+    public IEnumerable<string> InitialNames => _initialCluster.Select(member => member.Name);
+
     /// <summary>
     /// Whether the machine must be given the current member list (by <c>Join</c>) before it can try to join the cluster.
     /// </summary>

@@ -76,13 +76,20 @@ internal sealed partial class SimulatedRun
     }
 
     /// <summary>Erases a member's disk. Once the restarted member reaches its peers, it must shut itself down.</summary>
+    /// <remarks>
+    /// In a restored cluster, it can only reach those of its --initial-cluster, because the others see a foreign lineage and
+    /// send it nothing. If those were all replaced, it must stay without a leader instead.
+    /// </remarks>
     private void WipeMember(Machine machine)
     {
         if (_nemesis.MayWipe(machine))
         {
             TimeSpan bound = TimeSpan.FromSeconds(20);
             _nemesis.Wipe(machine, noticedAfter: 2 * bound, _random);
-            Truth.Expect(_cluster.RunUntil(() => machine.IsGone, bound), "a member that has lost its disk keeps running");
+            bool isStranded = _past is not null && !_cluster.Machines.Any(each => each != machine && each.IsServing
+                && machine.InitialNames.Contains(each.Name));
+            Truth.Expect(_cluster.RunUntil(() => machine.IsGone, bound) || (isStranded && machine.Member is { LeaderId: 0 }),
+                "a member that has lost its disk keeps running");
             Truth.Expect(_cluster.RunUntil(() => !_nemesis.IsChanging, s_convergenceTimeout),
                 "a member that has lost its disk is not replaced");
         }
