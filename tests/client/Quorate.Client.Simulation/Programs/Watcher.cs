@@ -28,6 +28,7 @@ internal sealed class Watcher(Scene scene, string name, EtcdClient? client = nul
         (int firstHistory, bool isSlow) = (Scene.Etcd.Histories.Count - 1, Random.Chance(0.4));
         KeyRange range = _watched == Writer.Prefix ? KeyRange.Prefix(_watched) : _watched;
         await using EtcdWatch watch = await Client.ReadAndWatchAsync(range, null, ending.Token);
+        bool mayLag = isSlow || Scene.Etcd.Histories.Count - 1 > firstHistory;
         _pairs.Clear();
         foreach (EtcdPair pair in watch.Present)
         {
@@ -49,8 +50,8 @@ internal sealed class Watcher(Scene scene, string name, EtcdClient? client = nul
             string events = string.Join(' ', batch.Events.Select(change =>
                 History.Text(change.Pair.KeyText, change.IsDelete ? null : change.Pair.ValueText, change.Pair.ModRevision)));
 
-            // A slow reader may still get events from before a restore.
-            Finding?[] findings = [.. (isSlow ? Scene.Etcd.Histories.Skip(firstHistory) : [History]).Select(history =>
+            // A slow reader may still get events from before a restore. So may one whose start has outlasted that restore.
+            Finding?[] findings = [.. (mayLag ? Scene.Etcd.Histories.Skip(firstHistory) : [History]).Select(history =>
                 Compare(events, history.Changes(_watched, last, batch.Revision), "a watcher gets wrong events")
                 ?? CompareAt(history, batch.Revision, "a watcher differs from the history"))];
             World.Report(findings.Contains(null) ? null : findings[^1]);

@@ -56,10 +56,12 @@ internal sealed partial class Nemesis
                 DisturbChange(random);
                 return true;
             case FaultKind.ChangesAtOnce when MayChange && cluster.Settings.StrictReconfiguration
-                && Newest!.Members.Values.Count(each => !each.IsLearner) is > 2 and < 7:
+                && Newest!.Members.Values.Count(each => !each.IsLearner) is > 2 and < 7
+                && cluster.Machines.Any(each => each.IsServing && each.Member!.AppliedIndex >= cluster.Invariants.LastChange):
                 // This fault adds voters that never start, so it needs a cluster of at least three voters. A cluster with one
                 // voter always accepts a second one, as in etcd, and would lose its quorum. A cluster with two voters can shrink
-                // to one, because a member removal that timed out earlier can still commit.
+                // to one, because a member removal that timed out earlier can still commit. A member that lags would count
+                // voters that are gone.
                 Change(cancellation => AddDeadVotersAsync(random, cancellation), TimeSpan.FromMinutes(10));
                 return true;
             case FaultKind.AddDeadLearner when MayChange && member.Cluster.Members.Count < 7:
