@@ -107,7 +107,7 @@ dotnet pack .ci/Packages.slnf -c Release -o "$out/packages" -v quiet --nologo -c
 # What is linked into the executables. The packages are the same on all systems; the runtimes of .NET are not.
 dotnet restore .ci/Programs.slnf -v quiet
 dotnet tool exec --yes cyclonedx@6.3.1 -- .ci/Programs.slnf --disable-package-restore --exclude-dev --no-serial-number \
-  --framework net10.0 --set-name quorate --set-version "$version" --output-format Json --output "$work" --filename sbom >/dev/null
+  --framework net11.0 --set-name quorate --set-version "$version" --output-format Json --output "$work" --filename sbom >/dev/null
 dotnet run deploy/sbom.cs -- "$work/sbom" "$out/quorate-$version.cdx.json" "$sdk" "$work"/quorate-*/THIRD-PARTY-LICENSES.txt
 
 (cd "$out" && find . -type f -printf '%P\n' | LC_ALL=C sort | xargs -d '\n' sha256sum) > "$work/sums"

@@ -31,8 +31,8 @@ export RunAnalyzers=true # Release builds leave them out otherwise
 export DOTNET_TieredPGO=0 # compilers and tests end before profiling them pays
 export DOTNET_EnableWriteXorExecute=0 # remapping pages slows down the JIT; native executables have none
 unset QUORATE_BIN QUORATE_INTEROP # they select tests
-simulator=tests/server/Quorate.Simulation/bin/Release/net10.0/Quorate.Simulation
-client_simulator=tests/client/Quorate.Client.Simulation/bin/Release/net10.0/Quorate.Client.Simulation
+simulator=tests/server/Quorate.Simulation/bin/Release/net11.0/Quorate.Simulation
+client_simulator=tests/client/Quorate.Client.Simulation/bin/Release/net11.0/Quorate.Client.Simulation
 fresh_seed=$((RANDOM * 32768 + RANDOM))
 
 stage_lint() {
@@ -70,7 +70,7 @@ stage_unit() {
 }
 
 stage_fuzzing() {
-  check parsers tests/server/Quorate.Fuzzing/bin/Release/net10.0/Quorate.Fuzzing --seed 1 --inputs 20000 --seconds 3
+  check parsers tests/server/Quorate.Fuzzing/bin/Release/net11.0/Quorate.Fuzzing --seed 1 --inputs 20000 --seconds 3
 }
 
 stage_native() {

@@ -65,10 +65,10 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-dotnet@v5
         with:
-          dotnet-version: 10.0.x
+          dotnet-version: 11.0.x
       - uses: actions/setup-node@v5
         with:
-          node-version: 20.20.2
+          node-version: 26.15.1
       - uses: mamba-org/setup-micromamba@v2
         with:
           micromamba-version: 2.9.0-0

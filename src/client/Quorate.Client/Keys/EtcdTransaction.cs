@@ -27,17 +27,6 @@ public sealed record EtcdTransaction
     /// <summary>Adds operations that are done if a condition is false.</summary>
     public EtcdTransaction Else(params ReadOnlySpan<Operation> steps) => this with { ElseSteps = [.. ElseSteps, .. steps] };
 
-    // C# 12, the language of .NET 8, expands params only for arrays, so its callers need the overloads below.
-
-    /// <inheritdoc cref="If(ReadOnlySpan{Condition})"/>
-    public EtcdTransaction If(params Condition[] conditions) => If(new ReadOnlySpan<Condition>(conditions));
-
-    /// <inheritdoc cref="Then(ReadOnlySpan{Operation})"/>
-    public EtcdTransaction Then(params Operation[] steps) => Then(new ReadOnlySpan<Operation>(steps));
-
-    /// <inheritdoc cref="Else(ReadOnlySpan{Operation})"/>
-    public EtcdTransaction Else(params Operation[] steps) => Else(new ReadOnlySpan<Operation>(steps));
-
     /// <summary>Two transactions are equal if they have equal conditions and operations in the same order.</summary>
     public bool Equals(EtcdTransaction? other) => other is not null && Conditions.SequenceEqual(other.Conditions)
         && ThenSteps.SequenceEqual(other.ThenSteps) && ElseSteps.SequenceEqual(other.ElseSteps);

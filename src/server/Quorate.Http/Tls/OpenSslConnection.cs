@@ -8,9 +8,9 @@ namespace Quorate.Http.Tls;
 /// <summary>Reaches the OpenSSL object behind an <see cref="SslStream"/>, for settings that .NET does not offer.</summary>
 internal static unsafe class OpenSslConnection
 {
-    // This is a private field of SslStream. It is used only on .NET 10, because another version may use OpenSSL differently, or
+    // This is a private field of SslStream. It is used only on .NET 11, because another version may use OpenSSL differently, or
     // keep something else in the field.
-    private static readonly FieldInfo? s_field = OpenSsl.IsAvailable && Environment.Version.Major == 10
+    private static readonly FieldInfo? s_field = OpenSsl.IsAvailable && Environment.Version.Major == 11
         ? typeof(SslStream).GetField("_securityContext", BindingFlags.Instance | BindingFlags.NonPublic) : null;
 
     private static readonly nint s_control = IsAvailable ? OpenSsl.Function("SSL_ctrl") : 0;

@@ -33,7 +33,7 @@ public static class Programs
     {
         string configuration = typeof(Programs).Assembly.GetCustomAttributes<AssemblyMetadataAttribute>()
             .Single(attribute => attribute.Key == "Configuration").Value!;
-        return Path.Combine(Root, folder, name, "bin", configuration, "net10.0",
+        return Path.Combine(Root, folder, name, "bin", configuration, "net11.0",
             OperatingSystem.IsWindows() ? $"{name}.exe" : name);
     }
 
