@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Publishes the executables etcd, etcdctl and etcdutl, and the licences of what is linked into them.
 # ./publish.sh [DIR] [VERSION] [SYSTEM]   (default artifacts/bin, the version in Directory.Build.props, and this machine)
-# Needs the .NET 10 SDK and a C linker (clang, or gcc) with zlib's headers, as Native AOT does.
+# Needs the .NET 11 SDK and a C linker (clang, or gcc) with zlib's headers, as Native AOT does.
 # SYSTEM is linux-x64, linux-arm64, win-x64, osx-arm64 or osx-x64. Linux on the other processor needs gcc for it (Debian:
 # gcc-aarch64-linux-gnu and libc6-dev-arm64-cross). Windows and macOS need only the SDK.
 set -euo pipefail

@@ -24,7 +24,7 @@ JsonArray uses = list["dependencies"]!.AsArray().First(each => (string?)each!["r
 
 foreach (string file in args.Skip(3))
 {
-    // A line such as "Microsoft.NETCore.App.Runtime.win-x64 10.0.0".
+    // A line such as "Microsoft.NETCore.App.Runtime.win-x64 11.0.0".
     string[][] runtimes = [.. File.ReadLines(file).Distinct().Select(line => line.Split(' '))
         .Where(words => words.Length == 2 && words[0].Contains(".App.Runtime.", StringComparison.Ordinal))];
     if (runtimes.Length == 0)

@@ -191,7 +191,7 @@ public sealed class DirectoryJudgementTests : IDisposable
         }
     });
 
-    /// <summary>Changes the database as Go etcd does, which writes no checksum into the root page, nor says that it has.</summary>
+    /// <summary>Changes the database as Go etcd does, without a checksum in the root page or a mark in the meta pages.</summary>
     private void Edit(Action<Backend> change)
     {
         Commit(change);

@@ -52,7 +52,7 @@ internal sealed partial class Backend : IDisposable
         _options = options;
         _indexFiles = indexFiles;
 
-        // A complete database stays as it is. The member may refuse it, or have no space for a commit until it has opened its log.
+        // A complete database stays as it is. The member may refuse it, or lack space for a commit until its log is open.
         bool isComplete = HasAllBuckets(database);
         WasLastWrittenByQuorate = database.HasSealedRoot;
         if (!isComplete)
