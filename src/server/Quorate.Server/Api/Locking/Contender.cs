@@ -236,6 +236,9 @@ internal sealed class Contender
     private async Task<long> RequireKeyAsync(LockKeyWrite entry)
     {
         (KeyValue? own, long revision) = await _queue.ReadKeyAsync(Key).ConfigureAwait(false);
+
+        // Calls with one lease may be cancelled together, and the first removes the key. The cancellation is the cause then.
+        _call.CancellationToken.ThrowIfCancellationRequested();
         return own?.CreateRevision == entry.Created ? revision : throw EtcdErrors.SessionExpired;
     }
 
