@@ -47,8 +47,9 @@ public sealed class CompactedDeletionTests : IDisposable
             backend.Commit();
         }
 
+        // A file from the future counts as one second old, which adds 100,000 revisions to the margin.
         File.SetLastWriteTimeUtc($"{_path}/db", DateTime.UtcNow.AddDays(1));
-        Assert.Equal(Compacted + 2_000_000_000, Restore(SnapshotBumpCommand.BumpFor($"{_path}/db", TimeSpan.Zero)));
+        Assert.Equal(Compacted + 2_000_100_000, Restore(SnapshotBumpCommand.BumpFor($"{_path}/db", TimeSpan.Zero)));
     }
 
     private long Restore(long bump)

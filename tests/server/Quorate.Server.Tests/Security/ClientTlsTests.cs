@@ -110,7 +110,7 @@ public sealed class ClientTlsTests : IDisposable
             LocalCertificateSelectionCallback = (_, _, _, _, issuers) => (named = issuers).Length > 0 ? known : null!,
             RemoteCertificateValidationCallback = (_, _, chain, _) =>
             {
-                sent = [.. chain!.ChainPolicy.ExtraStore.Skip(1).Select(each => each.Subject)];
+                sent = [.. chain!.ChainPolicy.ExtraStore.Select(each => each.Subject)];
                 return true;
             },
         });
