@@ -6,7 +6,7 @@ namespace Quorate.CommandLine;
 internal static class SystemLibraries
 {
     /// <summary>The OpenSSL libraries that .NET supports.</summary>
-    private static readonly string[] s_openSsl = ["libssl.so.3", "libssl.so.1.1"];
+    private static readonly string[] s_openSsl = ["libssl.so.3", "libssl.so.4", "libssl.so.1.1"];
 
     /// <summary>
     /// Checks for OpenSSL on Linux, unless the user has chosen a version of it in the environment. Without OpenSSL, .NET ends the

@@ -5,7 +5,7 @@ namespace Quorate.Diagnostics.Files;
 
 /// <summary>
 /// Makes a file durable on any system, and reports a failure. Use it instead of <see cref="FileStream.Flush(bool)"/> and
-/// <see cref="RandomAccess.FlushToDisk"/>: on Unix, those of .NET 10 return normally even if the disk has refused the data.
+/// <see cref="RandomAccess.FlushToDisk"/>: on Unix, those return normally if the file system has become read-only (EROFS).
 /// </summary>
 internal static partial class FileSync
 {

@@ -51,6 +51,22 @@ public sealed class OpenSslTests : IAsyncDisposable
             "--insecure-skip-tls-verify", $"--cert={file}", $"--key={file}");
     }
 
+    [Fact]
+    public async Task A_host_with_only_OpenSSL_4_needs_no_setting()
+    {
+        string folder = $"{Environment.GetEnvironmentVariable("QUORATE_OPENSSL")}/4.0.1/lib";
+        Needs.Require(Directory.Exists(folder), "QUORATE_OPENSSL has no OpenSSL 4.0.1");
+
+        // A private mount namespace hides the system's libraries from the child process only.
+        const string Script = """
+            for library in /usr/lib/*/libssl.so.*; do mount --bind /dev/null "$library" || exit; done
+            LD_LIBRARY_PATH=$1 exec "$0" cluster secret new "$2"
+            """;
+        await Command.OutputAsync("unshare", ["--mount", "sh", "-c", Script, Programs.Etcdctl, folder, _cluster.Secret]);
+
+        Assert.Contains("PRIVATE KEY", await File.ReadAllTextAsync(_cluster.Secret));
+    }
+
     /// <summary>Lists the mapped files of OpenSSL, as VERSION/lib/NAME. The folders above may be links.</summary>
     private static IEnumerable<string> LibrariesOf(RunningProgram program) => File.ReadLines($"/proc/{program.Id}/maps")
         .Where(line => ((string[])["/libssl.", "/libcrypto."]).Any(line.Contains))
