@@ -35,8 +35,38 @@ public sealed class RefusedStreamTests
         Assert.Equal(7, await client.PutAsync("key", "value"));
     }
 
+    /// <summary>The fake server allows 100 streams on a connection, and answers only when all calls have arrived.</summary>
+    [Fact]
+    public async Task Calls_beyond_the_limit_of_a_new_connection_get_further_sockets()
+    {
+        const int Calls = 250;
+        await using FakeServer server = await FakeServer.StartAsync(new Barrier(Calls));
+        await using EtcdClient client = Connect(server);
+
+        long[] revisions = await Task.WhenAll(Enumerable.Range(0, Calls).Select(_ => client.PutAsync("key", "value")));
+
+        Assert.Equal(Enumerable.Repeat(7L, Calls), revisions);
+    }
+
     private static EtcdClient Connect(FakeServer server) =>
         Patient.Client(server.Endpoint);
+
+    private sealed class Barrier(int calls) : KV.KVBase
+    {
+        private readonly TaskCompletionSource _complete = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        private int _arrived;
+
+        public override async Task<PutResponse> Put(PutRequest request, ServerCallContext context)
+        {
+            if (Interlocked.Increment(ref _arrived) == calls)
+            {
+                _complete.SetResult();
+            }
+
+            await _complete.Task.WaitAsync(context.CancellationToken);
+            return new PutResponse { Header = new() { Revision = 7 } };
+        }
+    }
 
     private sealed class Refusal
     {

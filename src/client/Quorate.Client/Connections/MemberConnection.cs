@@ -26,6 +26,9 @@ internal sealed class MemberConnection
 
     private static readonly TimeSpan s_quiet = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>How long .NET may take, on a busy host, to offer a new socket to a second call.</summary>
+    private static readonly TimeSpan s_handOver = TimeSpan.FromMilliseconds(250);
+
     private readonly EndpointAddress _address;
     private readonly EtcdClientOptions _options;
     private readonly Action<MemberConnection> _lost;
@@ -40,6 +43,7 @@ internal sealed class MemberConnection
     private int _sockets;
     private int _dials;
     private long _heardAt;
+    private long _openedAt;
     private volatile bool _isSilent;
     private bool _hasResponded;
 
@@ -188,7 +192,7 @@ internal sealed class MemberConnection
     {
         var handler = new SocketsHttpHandler
         {
-            ConnectCallback = (_, cancellation) => DialAsync(cancellation),
+            ConnectCallback = (context, cancellation) => DialAsync(context.InitialRequestMessage, cancellation),
             EnableMultipleHttp2Connections = true,
 
             // Members close a connection if the client pings it while no call is open (spec 03 §9).
@@ -214,8 +218,30 @@ internal sealed class MemberConnection
             _options.MaxReceiveBytes, _options.MaxSendBytes, _options.FindResponseBudget);
     }
 
-    private async ValueTask<Stream> DialAsync(CancellationToken cancellation)
+    /// <summary>
+    /// Throws if the first socket has taken the request meanwhile, which .NET then ignores. .NET gives a new socket to its first
+    /// call before it offers it to others, so a second call can find none, and asks for another. Behind a load balancer, that one
+    /// would lead to another member than the one that was checked.
+    /// </summary>
+    private async Task RequireNeedAsync(HttpRequestMessage request, TimeSpan wait, CancellationToken cancellation)
     {
+        await Task.Delay(wait, _options.NetworkTime, cancellation).ConfigureAwait(false);
+#pragma warning disable SYSLIB5008 // Nothing else tells whether a request has been sent.
+        if (request.ConnectionId is not null)
+#pragma warning restore SYSLIB5008
+        {
+            throw new IOException("the first socket has room for the call");
+        }
+    }
+
+    private async ValueTask<Stream> DialAsync(HttpRequestMessage request, CancellationToken cancellation)
+    {
+        TimeSpan wait = s_handOver - _options.NetworkTime.GetElapsedTime(Volatile.Read(ref _openedAt));
+        if (Volatile.Read(ref _sockets) == 1 && wait > TimeSpan.Zero)
+        {
+            await RequireNeedAsync(request, wait, cancellation).ConfigureAwait(false);
+        }
+
         Interlocked.Increment(ref _dials);
         if (IsRetired)
         {
@@ -233,8 +259,13 @@ internal sealed class MemberConnection
             // Limit the time for the TLS handshake. Until the member has responded once, the handshake is part of the first
             // health check, which has its own limit.
             timeout.CancelAfter(_hasResponded ? 2 * _options.ConnectTimeout : Timeout.InfiniteTimeSpan);
-            return _address.Uri.Scheme != Uri.UriSchemeHttps ? stream
-                : await _security.SecureAsync(stream, _address.ServerName, timeout.Token).ConfigureAwait(false);
+            if (_address.Uri.Scheme == Uri.UriSchemeHttps)
+            {
+                stream = await _security.SecureAsync(stream, _address.ServerName, timeout.Token).ConfigureAwait(false);
+            }
+
+            Volatile.Write(ref _openedAt, _options.NetworkTime.GetTimestamp());
+            return stream;
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {

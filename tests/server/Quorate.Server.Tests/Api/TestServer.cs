@@ -157,7 +157,6 @@ internal sealed class TestServer : IAsyncDisposable
 
     private SocketsHttpHandler Handler() => new()
     {
-        EnableMultipleHttp2Connections = true,
         ConnectCallback = async (_, cancellation) =>
         {
             Socket connection = LocalSocket.For(_place);
