@@ -6,9 +6,9 @@ using Quorate.Protocol.Transport.Tls;
 namespace Quorate.Http.Tls;
 
 /// <summary>
-/// Makes OpenSSL send a TLS alert that tells a client why its certificate is refused. On Linux, .NET 10 verifies a certificate
-/// only after the handshake, when no alert can be sent any more. So this class installs a callback through which OpenSSL has the
-/// certificate verified during the handshake. Where that is not possible, .NET's own callback makes the same decision afterwards.
+/// Makes OpenSSL send a TLS alert that tells a client why its certificate is refused. .NET's validation callback cannot choose
+/// the alert, and causes "handshake failure". So this class installs its own callback, through which OpenSSL has the certificate
+/// verified. Where that is not possible, .NET's callback makes the same decision.
 /// </summary>
 internal static unsafe class HandshakeAlerts
 {

@@ -173,8 +173,8 @@ internal sealed class TlsAcceptor(TlsFiles tls, TlsPort port, bool checksAddress
             return attempt.Refusal is null;
         }
 
-        // Where HandshakeAlerts is installed, this method is called twice for the same certificate, first by OpenSSL during the
-        // handshake and then by .NET. Skip the second verification.
+        // Where HandshakeAlerts is installed, this method may be called twice for the same certificate, first by OpenSSL during
+        // the handshake and then by .NET. Skip the second verification.
         if (attempt.Admission?.Is(certificate) == true)
         {
             return true;

@@ -64,7 +64,21 @@ internal sealed class TlsClient(CertificateTrust? trust, ICertificateSource? own
             SslClientAuthenticationOptions options = CreateOptions(host, found => certificateError = found,
                 Register is null ? null : sent => ((AlertAwareSslStream)stream).Registration ??= Register(sent, connection));
             options.ApplicationProtocols = protocols.Length > 0 ? [.. protocols] : null;
+
+            // A refusal within the handshake would reach the server as "handshake failure", before it has seen this client's
+            // certificate. Neither side would then log "bad certificate" if two members refuse each other. So a member refuses
+            // its peer just after the handshake, before any data is exchanged. A renegotiation is refused at once.
+            bool refusesLater = Refused is not null;
+            RemoteCertificateValidationCallback accepts = options.RemoteCertificateValidationCallback!;
+            options.RemoteCertificateValidationCallback =
+                (sender, certificate, chain, errors) => accepts(sender, certificate, chain, errors) || refusesLater;
             await stream.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
+            refusesLater = false;
+            if (certificateError is not null)
+            {
+                throw new AuthenticationException(certificateError);
+            }
+
             return stream;
         }
         catch (Exception error)
