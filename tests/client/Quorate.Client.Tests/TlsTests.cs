@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
@@ -60,6 +61,32 @@ public sealed class TlsTests : IDisposable
         await using var trusting = new EtcdClient(distrustful.Options);
         Assert.Null(await trusting.GetAsync("k"));
         Assert.Throws<CryptographicException>(() => EtcdTls.FromFiles(null, File("ann.crt"), File("server.key")));
+    }
+
+    /// <summary>An alert would make the server log a warning for each of the client's attempts.</summary>
+    [Fact]
+    public async Task A_refused_server_gets_neither_an_alert_nor_data()
+    {
+        using X509Certificate2 authority = Authority("ca"), untrusted = Authority("untrusted");
+        using X509Certificate2 certificate = Issue(authority, "server", "127.0.0.1");
+        using var listener = new TcpListener(IPAddress.Loopback, 0);
+        listener.Start();
+        await using var client = new EtcdClient(Patient.Options with
+        {
+            Endpoints = [$"https://{listener.LocalEndpoint}"],
+            Tls = EtcdTls.FromFiles(File("untrusted.crt"), null, null),
+        });
+        Task<EtcdPair?> call = client.GetAsync("k");
+        using TcpClient connection = await listener.AcceptTcpClientAsync();
+        listener.Stop();
+        await using var server = new SslStream(connection.GetStream());
+
+        // Session tickets would find the connection closed.
+        await server.AuthenticateAsServerAsync(
+            new SslServerAuthenticationOptions { ServerCertificate = certificate, AllowTlsResume = false });
+
+        Assert.Equal(0, await server.ReadAsync(new byte[1]));
+        await Assert.ThrowsAsync<EtcdException>(() => call);
     }
 
     /// <summary>For a Unix socket, the server certificate must contain the socket's file name in place of a host name.</summary>

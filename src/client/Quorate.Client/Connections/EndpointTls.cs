@@ -38,7 +38,7 @@ internal sealed class EndpointTls(SslClientAuthenticationOptions? given)
             SslClientAuthenticationOptions options = _client?.CreateOptions(host, found => certificateError = found)
                 ?? Complete(given!, host);
             options.ApplicationProtocols = [SslApplicationProtocol.Http2];
-            await stream.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
+            await TlsClient.HandshakeAsync(stream, options, cancellation).ConfigureAwait(false);
             return stream;
         }
         catch (Exception error)

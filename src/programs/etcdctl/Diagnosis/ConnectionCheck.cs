@@ -172,7 +172,7 @@ internal sealed class ConnectionCheck(CredentialFlags names, WebProxies? proxies
         string text = "it ended the connection after the handshake";
         try
         {
-            await secure.AuthenticateAsClientAsync(options, limit).ConfigureAwait(false);
+            await TlsClient.HandshakeAsync(secure, options, limit).ConfigureAwait(false);
 
             // In TLS 1.3, the client's handshake ends before the server has checked the client's certificate. A refusal therefore
             // shows only in the server's next message, which this write and read wait for.

@@ -64,21 +64,7 @@ internal sealed class TlsClient(CertificateTrust? trust, ICertificateSource? own
             SslClientAuthenticationOptions options = CreateOptions(host, found => certificateError = found,
                 Register is null ? null : sent => ((AlertAwareSslStream)stream).Registration ??= Register(sent, connection));
             options.ApplicationProtocols = protocols.Length > 0 ? [.. protocols] : null;
-
-            // A refusal within the handshake would reach the server as "handshake failure", before it has seen this client's
-            // certificate. Neither side would then log "bad certificate" if two members refuse each other. So a member refuses
-            // its peer just after the handshake, before any data is exchanged. A renegotiation is refused at once.
-            bool refusesLater = Refused is not null;
-            RemoteCertificateValidationCallback accepts = options.RemoteCertificateValidationCallback!;
-            options.RemoteCertificateValidationCallback =
-                (sender, certificate, chain, errors) => accepts(sender, certificate, chain, errors) || refusesLater;
-            await stream.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
-            refusesLater = false;
-            if (certificateError is not null)
-            {
-                throw new AuthenticationException(certificateError);
-            }
-
+            await HandshakeAsync(stream, options, cancellation).ConfigureAwait(false);
             return stream;
         }
         catch (Exception error)
@@ -99,6 +85,39 @@ internal sealed class TlsClient(CertificateTrust? trust, ICertificateSource? own
             }
 
             throw;
+        }
+    }
+
+    /// <summary>
+    /// Performs a handshake. If the options' callback refuses the server, this throws just after it, before any data is sent. The
+    /// caller must then close the stream.
+    /// </summary>
+    /// <remarks>
+    /// Within the handshake, .NET can refuse only with the alert "handshake failure", which Go logs as "bad record MAC", at every
+    /// attempt. And if two members refused each other so early, neither would log "bad certificate", which scripts wait for.
+    /// </remarks>
+    /// <param name="options">They are changed, so they must serve no other connection.</param>
+    public static async Task HandshakeAsync(SslStream stream, SslClientAuthenticationOptions options,
+        CancellationToken cancellation)
+    {
+        bool isRefused = false;
+        bool isOver = false;
+        if (options.RemoteCertificateValidationCallback is { } accepts)
+        {
+            options.RemoteCertificateValidationCallback = (sender, certificate, chain, errors) =>
+            {
+                isRefused |= !accepts(sender, certificate, chain, errors);
+
+                // Nobody looks at the result of a renegotiation afterwards, so it must fail at once.
+                return !(isRefused && isOver);
+            };
+        }
+
+        await stream.AuthenticateAsClientAsync(options, cancellation).ConfigureAwait(false);
+        isOver = true;
+        if (isRefused)
+        {
+            throw new AuthenticationException("the server's certificate was refused");
         }
     }
 
