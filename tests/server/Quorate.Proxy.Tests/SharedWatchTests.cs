@@ -465,8 +465,23 @@ public sealed class SharedWatchTests : IAsyncLifetime
         await own.Responses.WriteAsync(end);
     }
 
-    private sealed record MemberStream(IAsyncStreamReader<WatchRequest> Requests,
-        IServerStreamWriter<WatchResponse> Responses, Task Closed, bool RequiresLeader);
+    private sealed record MemberStream(IAsyncStreamReader<WatchRequest> Requests, ResponseWriter Responses, Task Closed,
+        bool RequiresLeader);
+
+    private sealed class ResponseWriter(IServerStreamWriter<WatchResponse> stream)
+    {
+        public async Task WriteAsync(WatchResponse response)
+        {
+            try
+            {
+                await stream.WriteAsync(response);
+            }
+            catch (OperationCanceledException)
+            {
+                // A response can make the proxy close the stream before this write has returned. The test checks its effect.
+            }
+        }
+    }
 
     /// <summary>A fake member that hands each watch stream to the test once the stream's first request has arrived.</summary>
     private sealed class ScriptedMember : Watch.WatchBase
@@ -486,7 +501,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
             }
 
             Task closed = Task.WhenAny(Task.Delay(Timeout.Infinite, context.CancellationToken));
-            Streams.Writer.TryWrite(new MemberStream(requestStream, responseStream, closed, requiresLeader));
+            Streams.Writer.TryWrite(new MemberStream(requestStream, new ResponseWriter(responseStream), closed, requiresLeader));
             await closed;
         }
     }
