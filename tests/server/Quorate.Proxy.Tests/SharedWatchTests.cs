@@ -468,7 +468,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
     private sealed record MemberStream(IAsyncStreamReader<WatchRequest> Requests, ResponseWriter Responses, Task Closed,
         bool RequiresLeader);
 
-    private sealed class ResponseWriter(IServerStreamWriter<WatchResponse> stream)
+    private sealed class ResponseWriter(IServerStreamWriter<WatchResponse> stream, Task closed)
     {
         public async Task WriteAsync(WatchResponse response)
         {
@@ -476,9 +476,11 @@ public sealed class SharedWatchTests : IAsyncLifetime
             {
                 await stream.WriteAsync(response);
             }
-            catch (OperationCanceledException)
+            catch (Exception)
             {
-                // A response can make the proxy close the stream before this write has returned. The test checks its effect.
+                // A response can make the proxy close the stream before this write has returned. The error depends on how far the
+                // server has got with ending the call. It is expected only if the stream does close.
+                await closed.WaitAsync(TimeSpan.FromMinutes(1));
             }
         }
     }
@@ -501,7 +503,8 @@ public sealed class SharedWatchTests : IAsyncLifetime
             }
 
             Task closed = Task.WhenAny(Task.Delay(Timeout.Infinite, context.CancellationToken));
-            Streams.Writer.TryWrite(new MemberStream(requestStream, new ResponseWriter(responseStream), closed, requiresLeader));
+            var responses = new ResponseWriter(responseStream, closed);
+            Streams.Writer.TryWrite(new MemberStream(requestStream, responses, closed, requiresLeader));
             await closed;
         }
     }
