@@ -89,8 +89,8 @@ internal sealed class TlsClient(CertificateTrust? trust, ICertificateSource? own
     }
 
     /// <summary>
-    /// Performs a handshake. If the options' callback refuses the server, this throws just after it, before any data is sent. The
-    /// caller must then close the stream.
+    /// Performs a handshake. If the options' callback refuses the server, this throws before any data is sent, normally just
+    /// after the handshake. The caller must then close the stream.
     /// </summary>
     /// <remarks>
     /// Within the handshake, .NET can refuse only with the alert "handshake failure", which Go logs as "bad record MAC", at every
@@ -102,7 +102,10 @@ internal sealed class TlsClient(CertificateTrust? trust, ICertificateSource? own
     {
         bool isRefused = false;
         bool isOver = false;
-        if (options.RemoteCertificateValidationCallback is { } accepts)
+
+        // A completed handshake may leave a session, and resuming it need not verify the server again. So where the options
+        // allow that, as a user's own may, a refused server must not get that far.
+        if (!options.AllowTlsResume && options.RemoteCertificateValidationCallback is { } accepts)
         {
             options.RemoteCertificateValidationCallback = (sender, certificate, chain, errors) =>
             {
