@@ -102,22 +102,21 @@ export function ask(title, content) {
   }
 
   return new Promise((resolve) => {
-    /** @type {T | null} */
-    let result = null;
     const id = `dialog-title-${document.querySelectorAll('dialog').length}`;
     const heading = h('h2', { id }, title);
-    const end = () => (openDialogs.delete(end), dialog.remove(), resolve(result));
-    const dialog = h('dialog', { 'aria-labelledby': id, onclose: end });
-    openDialogs.add(end);
-    fill(
-      dialog,
-      heading,
-      clusterView(),
-      content((value) => {
-        result = value;
-        dialog.close();
-      }),
-    );
+
+    // The event "close" comes some time after the page takes input again. What the caller does with the answer, such as moving
+    // the cursor, would then disturb that input. So a button or the Escape key ends the dialog at once.
+    const close = (/** @type {T | null} */ result) => {
+      openDialogs.delete(dismiss);
+      dialog.close();
+      dialog.remove();
+      resolve(result);
+    };
+    const dismiss = () => close(null);
+    const dialog = h('dialog', { 'aria-labelledby': id, oncancel: dismiss, onclose: dismiss });
+    openDialogs.add(dismiss);
+    fill(dialog, heading, clusterView(), content(close));
     document.body.append(dialog);
     dialog.showModal();
     ignoreSecondClick(dialog);

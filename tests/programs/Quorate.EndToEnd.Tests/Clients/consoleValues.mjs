@@ -122,8 +122,16 @@ export async function brokenJson() {
   await field.fill(`{\n  "😀": ${MARKUP}\n}`);
   await button(page, 'Save').click();
   await dialog.getByText('Line 2, column 8: expected a value.').waitFor();
-  await button(dialog, 'Keep editing').click();
-  await page.waitForFunction(() => document.activeElement.selectionStart === 10);
+  // The cursor is at the error before the browser can handle the next key.
+  const cursor = await button(dialog, 'Keep editing').evaluate(async (element) => {
+    element.click();
+    for (let turn = 0; turn < 100; turn++) {
+      await Promise.resolve();
+    }
+
+    return [document.activeElement.selectionStart, document.querySelectorAll('dialog').length];
+  });
+  assert.deepEqual(cursor, [10, 0]);
   assert.equal((await stored('/w/json/'))['\xff'], '{"a":true}');
 
   await field.fill('{"a":true,');
