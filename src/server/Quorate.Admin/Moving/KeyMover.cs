@@ -69,8 +69,8 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
     /// </summary>
     /// <remarks>
     /// A rename deletes its sources in the order of their names, and only when all are copied. So a source that is missing behind
-    /// one that remains was deleted by somebody else. Only the history tells which sources are missing, and not who deleted them.
-    /// Those before the first that remains are therefore never named: their copies may be all that is left of them.
+    /// one that remains was deleted by somebody else. For those before it, <see cref="RenameHistory"/> tells how far the rename
+    /// has come. If none remains, there is nothing to continue.
     /// </remarks>
     /// <exception cref="PlanStoppedException">The copy of a source that somebody else has deleted remains, or may.</exception>
     public async Task<bool> ContinuesAsync(MovePlan found, PlanDigest digest, CancellationToken cancellation)
@@ -93,14 +93,16 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
 
         var whole = new MovePlan(move, _live.ClusterId, found.Revision);
         bool isBehindRemaining = false;
-        MovedKey? first = null;
+        ByteString? lastDeleted = null;
+        (MovedKey Key, bool IsProven)? first = null;
         long survivors = 0;
         await foreach ((MovedKey key, KeyValue? source) in ReadPastAsync(found.Revision, cancellation).ConfigureAwait(false))
         {
             // A destination that still has another value from before the plan is no copy.
-            if (source is null && isBehindRemaining && (key.IsCopied || key.Now?.ModRevision > found.Revision))
+            if (source is null && (key.IsCopied || key.Now?.ModRevision > found.Revision)
+                && (isBehindRemaining || (found.Count > 0 && !await IsOwnDeletionAsync(key).ConfigureAwait(false))))
             {
-                first ??= key;
+                first ??= (key, isBehindRemaining);
                 survivors++;
             }
 
@@ -108,13 +110,20 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
             whole.Add(key);
         }
 
-        if (first is { Now: { } copy })
+        if (first is ({ Now: { } copy, Source: var deleted }, bool isProven))
         {
-            throw PlanStoppedException.AtCopyOfDeleted(first.Source, copy, survivors - 1);
+            throw isProven ? PlanStoppedException.AtCopyOfDeleted(deleted, copy, survivors - 1)
+                : PlanStoppedException.AtUnexplainedDeletion(deleted, copy, survivors - 1);
         }
 
         MovePlan remaining = found.Count > 0 ? found : whole;
         return whole.Digest == digest && remaining.Copied == remaining.Count;
+
+        async Task<bool> IsOwnDeletionAsync(MovedKey key)
+        {
+            lastDeleted ??= await RenameHistory.FindLastDeletedAsync(_live, found.Revision, cancellation).ConfigureAwait(false);
+            return key.Source.Key.Span.SequenceCompareTo(lastDeleted.Span) <= 0;
+        }
     }
 
     /// <summary>Writes a plan. Returns false, without a write, if it does not fit into the one transaction asked for.</summary>

@@ -12,7 +12,13 @@ internal class PlanStoppedException(string message) : Exception(message)
     /// <param name="others">The number of further such keys, as far as it is known.</param>
     public static PlanStoppedException AtCopyOfDeleted(KeyValue source, KeyValue copy, long others = 0) => new(
         $"somebody has deleted {GoText.Quote(source.Key.Span)} meanwhile, and its copy {GoText.Quote(copy.Key.Span)} remains"
-        + (others == 0 ? "" : $". The same holds for {ValueText.Keys(others)} after it"));
+        + DescribeOthers(others));
+
+    /// <summary>Like <see cref="AtCopyOfDeleted"/>, where an interrupted run of the rename may have deleted the source.</summary>
+    public static PlanStoppedException AtUnexplainedDeletion(KeyValue source, KeyValue copy, long others) => new(
+        $"{GoText.Quote(source.Key.Span)} is deleted, and the history does not show that this rename did it. Its copy "
+        + $"{GoText.Quote(copy.Key.Span)} remains{DescribeOthers(others)}. Delete a copy only if somebody meant to delete its "
+        + "key. A new plan renames the rest");
 
     /// <param name="step">Its action tells why it cannot be written.</param>
     public static PlanStoppedException At(PlanStep step)
@@ -26,4 +32,7 @@ internal class PlanStoppedException(string message) : Exception(message)
             _ => $"somebody has changed {key}{(step.Guard is { } other ? $" or {GoText.Quote(other.Key.Span)}" : "")} meanwhile",
         });
     }
+
+    private static string DescribeOthers(long count) =>
+        count == 0 ? "" : $". The same holds for {ValueText.Keys(count)} after it";
 }

@@ -317,7 +317,10 @@ internal sealed class PlanWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     {
         var request = new TxnRequest();
         HashSet<ByteString> compared = [];
-        foreach (PlanStep step in batch)
+
+        // The reversed order marks the deletions of a rename in the history; see RenameHistory.
+        bool deletesSources = batch.All(step => step is { Then: null, Guard: not null });
+        foreach (PlanStep step in deletesSources ? batch.Reverse() : batch)
         {
             ByteString key = step.Key;
             RequireUnchanged(key, step.Now);

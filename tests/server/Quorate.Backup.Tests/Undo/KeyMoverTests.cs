@@ -77,6 +77,7 @@ public sealed class KeyMoverTests
 
     [Theory]
     [InlineData(1)]
+    [InlineData(100)]
     [InlineData(101)]
     [InlineData(200)]
     public async Task A_request_that_is_sent_again_finishes_a_rename_wherever_the_first_one_ended(int steps)
@@ -128,6 +129,42 @@ public sealed class KeyMoverTests
         }));
         Assert.Equal($"somebody has deleted \"{first}\" meanwhile, and its copy \"/q/{first[3..]}\" remains", error.Message);
         Assert.Equal(100, await etcd.Client.CountAsync(KeyRange.Prefix("/q/")));
+    }
+
+    /// <summary>Steps 1 to 100 copy, and steps 101 to 150 delete in one transaction.</summary>
+    [Theory]
+    [InlineData(100, "0000")]
+    [InlineData(100, "0000 0001 0002")]
+    [InlineData(101, "0050")]
+    [InlineData(101, "0050 0051")]
+    [InlineData(101, "0051 0050 0052")]
+    public async Task A_resumed_rename_names_the_copies_of_its_next_sources_if_somebody_has_deleted_those(int steps, string names)
+    {
+        await using UndoCluster etcd = await UndoCluster.StartAsync();
+        await etcd.PutManyAsync(100);
+        var mover = new KeyMover(etcd.Client, s_rename) { MayBeRepeated = true };
+        MovePlan plan = await PlanAsync(mover);
+        await Assert.ThrowsAsync<IOException>(() => WriteAsync(mover, plan, isAtOnce: false,
+            _ => steps = steps > 1 ? steps - 1 : throw new IOException("the program was killed")));
+        string[] deleted = names.Split(' ');
+        await DeleteAsync("/p/");
+
+        PlanStoppedException error = await Assert.ThrowsAsync<PlanStoppedException>(() => WriteAsync(mover, plan, false));
+        Assert.Contains($"Its copy \"/q/{deleted.Min()}\" remains", error.Message);
+        Assert.Equal(deleted.Length > 1, error.Message.Contains($"holds for {deleted.Length - 1} key", StringComparison.Ordinal));
+
+        await DeleteAsync("/q/");
+        Assert.True(await WriteAsync(mover, plan, isAtOnce: false));
+        Assert.Equal(100 - deleted.Length, await etcd.Client.CountAsync(KeyRange.Prefix("/q/")));
+        Assert.Equal(0, await etcd.Client.CountAsync(KeyRange.Prefix("/p/")));
+
+        Task DeleteAsync(string prefix)
+        {
+            var request = new TxnRequest();
+            request.Success.AddRange(deleted.Select(name =>
+                new RequestOp { RequestDeleteRange = new() { Key = ByteString.CopyFromUtf8(prefix + name) } }));
+            return etcd.Client.CallAsync(request, EtcdClient.StartTxn, isRead: false, default);
+        }
     }
 
     [Fact]
