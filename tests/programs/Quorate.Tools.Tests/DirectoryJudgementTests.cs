@@ -63,6 +63,22 @@ public sealed class DirectoryJudgementTests : IDisposable
     }
 
     [Theory]
+    [InlineData("defrag")]
+    [InlineData("migrate", "--target-version=3.7")]
+    public void An_offline_edit_does_not_count_as_a_run_of_Quorate(params string[] command)
+    {
+        RunAs("3.6", [.. s_voters, .. s_former]);
+        Edit(backend => backend.Put(Buckets.Meta, [.. "filler"u8], new byte[1 << 20]));
+        Edit(backend => backend.Delete(Buckets.Meta, [.. "filler"u8]));
+        string[] before = ReadContents();
+
+        Assert.Equal(0, Utl([.. command, $"--data-dir={Data}"]).Code);
+
+        Assert.NotEqual(before, ReadContents());
+        Assert.Contains("not in Raft's configuration", Assert.Throws<BootstrapException>(() => StartMember()).Message);
+    }
+
+    [Theory]
     [InlineData("3.4")]
     [InlineData("3.5")]
     public void Such_data_of_an_older_etcd_starts_with_its_three_voters(string version)

@@ -110,6 +110,7 @@ internal sealed class DatabaseEditor(string directory, TimeSpan timeout, EtcdLog
         return Backend.Open(LocalFileSystem.Instance, _path, new BoltOptions
         {
             InitialMapSize = 1 << 30,
+            KeepsUnsealed = true,
             WaitForLock = () =>
             {
                 if (timeout > TimeSpan.Zero && Stopwatch.GetElapsedTime(start) >= timeout)

@@ -39,6 +39,7 @@ internal sealed unsafe partial class BoltDatabase
                 database.FindFreePages();
             }
 
+            database.SealsPages = !options.KeepsUnsealed || database.HasSealedRoot;
             database.Publish();
             return database;
         }

@@ -112,6 +112,9 @@ internal sealed unsafe partial class BoltDatabase : IDisposable
     /// </summary>
     public bool HasSealedRoot => !_checksums.IsUnsealed(_meta.Root);
 
+    /// <summary>Whether new pages get a checksum; see <see cref="BoltOptions.KeepsUnsealed"/>.</summary>
+    internal bool SealsPages { get; private set; }
+
     /// <summary>
     /// Whether some pages have not been checked since the database was opened. Until <see cref="SearchStep"/> has checked them
     /// all, pages that were free when the database was opened are not reused.

@@ -25,6 +25,12 @@ internal sealed record BoltOptions
     public bool UnsafeNoSync { get; init; }
 
     /// <summary>
+    /// Whether to write no checksums if etcd has made the last commit. They tell a starting member that Quorate has run on the
+    /// data, so a tool that only edits the file must not add them.
+    /// </summary>
+    public bool KeepsUnsealed { get; init; }
+
+    /// <summary>
     /// Called while opening if the newest state has a <see cref="BoltWriteTransaction.StoredIndexId"/>. Returns whether that
     /// stored index exists and is intact. If so, opening does not check all pages: each page is checked when it is first read,
     /// and <see cref="BoltDatabase.SearchStep"/> checks the rest. If null, opening checks all pages.

@@ -67,7 +67,10 @@ internal sealed class PageWriter(BoltDatabase database) : IDisposable
 
         _buffer.AsSpan(_length.._node.End).Clear();
         _length = _node.End;
-        PageChecksums.Seal(_buffer.AsSpan(_node.Start.._node.End), Nodes[^1], _flushed);
+        if (database.SealsPages)
+        {
+            PageChecksums.Seal(_buffer.AsSpan(_node.Start.._node.End), Nodes[^1], _flushed);
+        }
     }
 
     public void Flush()
