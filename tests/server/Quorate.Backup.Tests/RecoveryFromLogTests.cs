@@ -1,12 +1,18 @@
+using Google.Protobuf;
 using Quorate.Backup.Offline;
 using Quorate.Backup.Recovery;
 using Quorate.Backup.Restore;
 using Quorate.Client;
 using Quorate.Etcdutl.Commands;
+using Quorate.Mvcc.Backing;
+using Quorate.Protocol;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Recovering;
 using Quorate.Replication.Starting;
 using Quorate.Server.Hosting;
+using Quorate.Storage.Files;
+using Quorate.Storage.Wal;
 
 namespace Quorate.Backup.Tests;
 
@@ -82,24 +88,38 @@ public sealed class RecoveryFromLogTests : IDisposable
     [InlineData(1, "learner", "start r as usual. Start the others with empty directories.\n"
         + "r was a learner, and is the only voter "
         + "now. The others find it only if their --join lists http://r:2379.")]
-    public async Task Recover_leads_to_a_cluster_on_the_host_with_the_most_data(uint learnerLead, string chosen, string advice)
+    public void Recover_leads_to_a_cluster_on_the_host_with_the_most_data(uint learnerLead, string chosen, string advice)
     {
-        await WriteAsync("voter", keysBefore: 0);
-        DirectoryReport voter = DataDirectoryReader.Read($"{_folder}/voter", "", TimeSpan.Zero, salvages: true);
-        var replica = new ClusterMember(4, ["http://r:2380"], "r", ["http://r:2379"], IsLearner: true);
-        DirectoryReport learner = voter with
-        {
-            Path = "learner",
-            MemberId = replica.Id,
-            LastIndex = voter.LastIndex + learnerLead,
-            Cluster = voter.Cluster with { Members = voter.Cluster.Sorted.Append(replica).ToDictionary(each => each.Id) },
-        };
+        DirectoryReport voter = ReportVoterAndLearner("voter", 1, lastIndex: 3);
+        DirectoryReport learner = ReportVoterAndLearner("learner", 2, lastIndex: 3 + learnerLead);
 
         var survivors = new SurvivingMembers([learner, voter]);
         List<string> steps = new RecoveryShellCommands(survivors, new PeerUrlChanges("", survivors), "new").Grow(false, "");
 
         Assert.Equal(chosen, Path.GetFileName(survivors.Best.Path));
         Assert.Contains(advice, string.Join('\n', steps));
+    }
+
+    /// <summary>Reports a directory whose log adds the voter 1 and the learner 2.</summary>
+    private DirectoryReport ReportVoterAndLearner(string name, ulong id, ulong lastIndex)
+    {
+        List<Entry> entries =
+        [
+            Add(ConfChangeType.AddNode, new ClusterMember(1, [PeerUrl], "default", ["http://localhost:2379"], IsLearner: false)),
+            Add(ConfChangeType.AddLearnerNode, new ClusterMember(2, ["http://r:2380"], "r", ["http://r:2379"], IsLearner: true)),
+        ];
+        for (ulong index = 3; index <= lastIndex; index++)
+        {
+            entries.Add(new Entry(2, index, EntryType.Normal, default));
+        }
+
+        using Backend empty = Backend.Open(LocalFileSystem.Instance, $"{_folder}/{name}.db");
+        byte[] metadata = new Metadata { NodeID = id, ClusterID = 7 }.ToByteArray();
+        var log = new WalContents(metadata, new HardState(2, 1, 3), entries, WasRepaired: false);
+        return new DirectoryReport($"{_folder}/{name}", wal: null, empty, default, log, (null, IsComplete: true));
+
+        static Entry Add(ConfChangeType type, ClusterMember member) =>
+            new(2, member.Id, EntryType.ConfChange, RaftWire.Encode(new ConfChange(0, type, member.Id, member.ToJson())));
     }
 
     private DirectoryReport DamageAndRead(string name, string damage)

@@ -30,7 +30,7 @@ internal static class CheckCommand
         }
 
         DirectoryReport report = DataDirectoryReader.Read(context.Arguments[0], context.Flags.Get(s_walDir), context.Timeout);
-        Version current = report.Cluster.Version ?? report.StorageVersion ?? new Version(3, 5);
+        Version current = report.Cluster.Version ?? report.Stored.Version.Storage ?? new Version(3, 5);
         string asked = context.Flags.Get(s_targetVersion);
         Version next = current < s_newest ? new Version(3, current.Minor + 1) : s_newest;
         Version? target = asked.Length > 0 ? EtcdVersion.ParseMinor(asked) : next;

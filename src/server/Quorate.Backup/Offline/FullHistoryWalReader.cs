@@ -32,8 +32,7 @@ internal static class FullHistoryWalReader
         {
             using Backend empty =
                 Backend.Open(files, $"{scratch.FullName}/db", new BoltOptions { InitialMapSize = 0, UnsafeNoSync = true });
-            DirectoryReport report = DirectoryReport.Of(path, wal, empty, default, contents, (null, IsComplete: true));
-            return report with { DatabaseLoss = loss };
+            return new DirectoryReport(path, wal, empty, default, contents, (null, IsComplete: true)) { DatabaseLoss = loss };
         }
         finally
         {

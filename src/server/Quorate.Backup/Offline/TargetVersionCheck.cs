@@ -36,7 +36,7 @@ internal static class TargetVersionCheck
                 + "\"saved snapshot to disk\" (--snapshot-count=100 makes that soon)";
         }
 
-        if (target.Minor == 6 && report.HasOldKeys)
+        if (target.Minor == 6 && report.Stored.HasV2Keys)
         {
             yield return "it refuses keys of the v2 API, which the newest snapshot or the log has: delete them with the "
                 + $"current version; then {Remedy}";
@@ -45,14 +45,14 @@ internal static class TargetVersionCheck
         {
             yield return $"its log has {report.OldRequests} requests of the v2 API, at which 3.6 stops: {Remedy}";
         }
-        else if (target.Minor >= 7 && report.HasOldKeys)
+        else if (target.Minor >= 7 && report.Stored.HasV2Keys)
         {
             yield return "it would destroy the keys of the v2 API: copy what you need and delete them with the current version";
         }
 
-        ClusterMember[] extra = [.. report.StoredMembers.Where(member => !report.Cluster.Members.ContainsKey(member.Id))];
+        ClusterMember[] extra = [.. report.Stored.ListedMembers.Where(member => !report.Cluster.Members.ContainsKey(member.Id))];
         ClusterMember[] missing = [.. report.Cluster.Sorted.Where(member =>
-            report.StoredMembers.All(stored => stored.Id != member.Id))];
+            report.Stored.ListedMembers.All(stored => stored.Id != member.Id))];
         if (target.Minor >= 6 && extra.Length > 0)
         {
             yield return $"it would see members that are gone: {string.Join(", ", extra.Select(member => member.HexId))}; "

@@ -41,13 +41,13 @@ internal static class QuorumRecovery
     public static RaisedStart? ChooseStart(SurvivingMembers survivors, string log, DateTimeOffset now)
     {
         DirectoryReport best = survivors.Best;
-        if (best is { HasOldKeys: true, HasIgnoredOldKeys: false })
+        if (best.Facts.WouldLoseV2Keys)
         {
             return null;
         }
 
         // Each entry that is not in the database adds at most one revision.
-        long last = best.Revision + best.Pending.Count();
+        long last = best.Revision + best.Stored.Pending.Count();
         DateTime written = Directory.GetFiles(log, "*.wal").Select(File.GetLastWriteTimeUtc).Append(DateTime.UnixEpoch).Max();
         long revision = RaisedRevision.Above(last, written, now);
         return new RaisedStart(revision, RestoredTerm.Above(survivors.Reports.Max(report => report.Term), revision, now));
@@ -89,7 +89,7 @@ internal static class QuorumRecovery
         Backend.Open(files, $"{target.SnapshotDirectory}/db").Dispose();
         using WriteAheadLog log = WriteAheadLog.Create(files, target.WalDirectory,
             new Metadata { NodeID = best.MemberId, ClusterID = best.ClusterId }.ToByteArray());
-        foreach (Entry[] entries in best.Pending.Chunk(EntriesInWrite))
+        foreach (Entry[] entries in best.Stored.Pending.Chunk(EntriesInWrite))
         {
             log.Append(best.State with { Commit = Math.Min(best.State.Commit, entries[^1].Index) }, entries);
             log.Sync();

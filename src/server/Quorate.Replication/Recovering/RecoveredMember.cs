@@ -32,7 +32,7 @@ internal static class RecoveredMember
         RaisedStart? raised)
     {
         string member = DurableDirectories.ParentOf(Path.GetFullPath(wal));
-        ForcedRecovery recovery = report.Recovery;
+        ForcedRecovery recovery = report.Stored.Recovery;
         if (report.NeedsNewLog || raised is not null)
         {
             if (files.DirectoryExists(wal))

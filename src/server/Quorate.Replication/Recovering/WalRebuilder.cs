@@ -44,7 +44,8 @@ internal static class WalRebuilder
         {
             var cluster = new ClusterStore(view.ClusterId, backend, int.MaxValue);
             cluster.Adopt(V2Membership.Of(view));
-            OfflineApplier.Apply(backend, cluster, report.Pending, new MarkerFile(files, memberDirectory, "skipped-entry"));
+            OfflineApplier.Apply(backend, cluster, report.Stored.Pending,
+                new MarkerFile(files, memberDirectory, "skipped-entry"));
             view = cluster.View;
             if (raised is not null)
             {

@@ -13,108 +13,113 @@ namespace Quorate.Replication.Starting;
 /// <summary>The state of a member according to the log and the database in its data directory.</summary>
 internal sealed record DirectoryReport
 {
-    public required string Path { get; init; }
+    /// <param name="before">As for <see cref="StoredState"/>.</param>
+    public DirectoryReport(string path, string? wal, Backend backend, WalSnapshot start, WalContents contents,
+        (Snapshot? Snapshot, bool IsComplete) before)
+    {
+        var options = new MemberOptions
+        {
+            Name = "",
+            DataDirectory = path,
+            WalDirectory = wal,
+            PeerUrls = [],
+            ClientUrls = [],
+            MaxLearners = int.MaxValue,
+        };
+        Path = path;
+        Stored = new StoredState(options, backend, start, contents, before);
+        Stored.Version.CheckSupported();
+        var log = new MemberLogger(null);
+        Facts = Stored.AddTo(new StartFacts { HasLog = true, IsFenced = new Fences(options, log).ForbidStart });
+        Refusal = new StartRefusals(options, log).Find(Decision, Stored);
+        Lineage = options.Record.Lineage.Read();
+        Memberships = PossibleMemberships.Replay(Stored.Cluster, Entries, DatabaseIndex, State.Commit);
+        Cluster = Stored.Cluster.View;
+        LastKnown = Cluster.Members.GetValueOrDefault(MemberId) ?? FindFormer(before.Snapshot) ?? Member;
+        using BoltReadTransaction transaction = backend.BeginCopy();
+        Revision = StateDigest.CurrentRevision(backend, transaction);
+    }
 
-    public required ulong MemberId { get; init; }
+    public string Path { get; }
 
-    public required ulong ClusterId { get; init; }
+    public StoredState Stored { get; }
+
+    /// <summary>What a member without special flags would know about this directory.</summary>
+    public StartFacts Facts { get; }
+
+    public StartKind Decision => StartRules.Decide(Facts);
+
+    /// <summary>The error with which that member would refuse to start; null if it starts.</summary>
+    public BootstrapException? Refusal { get; private init; }
+
+    /// <summary>The lineage in <c>member/history</c>.</summary>
+    public Lineage? Lineage { get; }
+
+    public PossibleMemberships Memberships { get; }
 
     /// <summary>The membership after all changes in the log, even those that are not known to be committed.</summary>
-    public required ClusterView Cluster { get; init; }
-
-    /// <summary>The members in the database, which is where etcd 3.6 and later read them.</summary>
-    public required IReadOnlyList<ClusterMember> StoredMembers { get; init; }
-
-    public required HardState State { get; init; }
-
-    /// <summary>The index of the last entry in the log.</summary>
-    public required ulong LastIndex { get; init; }
-
-    public required ulong LastTerm { get; init; }
-
-    /// <summary>The index of the last entry whose effects are in the database.</summary>
-    public required ulong DatabaseIndex { get; init; }
+    public ClusterView Cluster { get; }
 
     /// <summary>The revision of the store at <see cref="DatabaseIndex"/>.</summary>
-    public required long Revision { get; init; }
+    public long Revision { get; }
 
-    /// <summary>The version of the database format; null before 3.6.</summary>
-    public required Version? StorageVersion { get; init; }
+    /// <summary>
+    /// Why a recovery cannot continue the log, for example because it is damaged or its snapshot file is lost; null if
+    /// <c>ReadOrSalvage</c> has found no such fault, or was not used.
+    /// </summary>
+    public string? Damage { get; private init; }
+
+    /// <summary>
+    /// The path of the newest snapshot's file, if it is missing, damaged or unreadable; otherwise null. A report of a salvaged
+    /// log says that in <c>Damage</c> instead.
+    /// </summary>
+    public string? LostSnapshotFile { get; private init; }
+
+    /// <summary>Why the database cannot be used, so that the report comes from the log alone; otherwise null.</summary>
+    public string? DatabaseLoss { get; init; }
+
+    /// <summary>The file that the database was read from.</summary>
+    public string DatabasePath { get; private init; } = "";
+
+    public ulong MemberId => Stored.Id;
+
+    public ulong ClusterId => Cluster.ClusterId;
+
+    public HardState State => Stored.HardState with { Commit = Math.Max(Stored.HardState.Commit, DatabaseIndex) };
+
+    public ulong LastIndex => Stored.LastIndex;
+
+    public ulong LastTerm => Stored.LastTerm;
+
+    public ulong DatabaseIndex => Stored.DatabaseIndex;
+
+    /// <summary>The highest term that the member has seen.</summary>
+    public ulong Term => Math.Max(State.Term, LastTerm);
 
     /// <summary>Number of entries after the newest snapshot that only etcd 3.4 to 3.6 can read.</summary>
-    public required int OldEntries { get; init; }
+    public int OldEntries => Entries.Count(entry =>
+        entry.Type == EntryType.Normal && EntryPayload.TryReadId(entry.Data.Span, out _, out bool isOld) && isOld);
 
-    /// <summary>Whether the newest snapshot or the log after it contains keys of the v2 API.</summary>
-    public required bool HasOldKeys { get; init; }
+    /// <summary>Number of entries after the newest snapshot that only etcd 3.4 and 3.5 can apply.</summary>
+    public int OldRequests => Entries.Count(V2DataDetector.IsRequestFor);
 
     /// <summary>
     /// The member's entry in the membership; without a name and URLs if it is not listed, as after its removal.
     /// </summary>
     public ClusterMember Member => Cluster.Members.GetValueOrDefault(MemberId) ?? new ClusterMember(MemberId, [], "", [], false);
 
-    public IReadOnlyList<ulong> Voters => Cluster.ToConfState().Voters;
-
-    /// <summary>Number of entries after the newest snapshot that only etcd 3.4 and 3.5 can apply.</summary>
-    internal int OldRequests => Entries.Count(V2DataDetector.IsRequestFor);
-
-    /// <summary>Whether Quorate has ignored keys of the v2 API while it served, so that they do not prevent its start.</summary>
-    internal bool HasIgnoredOldKeys { get; private init; }
-
-    internal Lineage? Lineage { get; private init; }
-
-    internal bool IsFenced { get; private init; }
-
-    /// <summary>What a member without special flags would decide on this directory.</summary>
-    internal StartKind Decision { get; private init; }
-
-    /// <summary>The error with which that member would refuse to start; null if it starts.</summary>
-    internal BootstrapException? Refusal { get; private init; }
-
-    /// <summary>
-    /// Why a recovery cannot continue the log, for example because it is damaged or its snapshot file is lost; null if
-    /// <c>ReadOrSalvage</c> has found no such fault, or was not used.
-    /// </summary>
-    internal string? Damage { get; private init; }
-
-    /// <summary>
-    /// The path of the newest snapshot's file, if it is missing, damaged or unreadable; otherwise null. A report of a salvaged
-    /// log says that in <c>Damage</c> instead.
-    /// </summary>
-    internal string? LostSnapshotFile { get; private init; }
-
-    /// <summary>Why the database cannot be used, so that the report comes from the log alone; otherwise null.</summary>
-    internal string? DatabaseLoss { get; init; }
-
-    internal PossibleMemberships Memberships { get; private init; } = new([]);
-
-    /// <summary>The file that the database was read from.</summary>
-    internal string DatabasePath { get; private init; } = "";
-
     /// <summary>Like <see cref="Member"/>, but with what the directory still knows about a member that was removed.</summary>
-    internal ClusterMember LastKnown => Cluster.Members.GetValueOrDefault(MemberId) ?? Former ?? Member;
+    public ClusterMember LastKnown { get; }
 
-    /// <summary>The highest term that the member has seen.</summary>
-    internal ulong Term => Math.Max(State.Term, LastTerm);
-
-    /// <summary>The entries whose effects are not in the database.</summary>
-    internal IEnumerable<Entry> Pending => Entries.Where(entry => entry.Index > DatabaseIndex);
-
-    internal ForcedRecovery Recovery => new(MemberId, Applied ?? Cluster, Pending, State, (LastIndex, LastTerm));
+    public IReadOnlyList<ulong> Voters => Cluster.ToConfState().Voters;
 
     /// <summary>
     /// Whether a recovery must write a new log with <c>WalRebuilder</c>, because this one is damaged or removes its own
     /// member.
     /// </summary>
-    internal bool NeedsNewLog => Damage is not null || Recovery.IsRemoved;
+    public bool NeedsNewLog => Damage is not null || Facts.IsRemoved;
 
-    private List<Entry> Entries { get; init; } = [];
-
-    /// <summary>The membership at <see cref="DatabaseIndex"/>.</summary>
-    private ClusterView? Applied { get; init; }
-
-    private bool HasUnconfirmedMembers { get; init; }
-
-    private ClusterMember? Former { get; init; }
+    private List<Entry> Entries => Stored.Entries;
 
     /// <summary>Reads a data directory without changing it.</summary>
     /// <param name="databases">The file system to open databases in. It must not make writes permanent.</param>
@@ -140,15 +145,15 @@ internal sealed record DirectoryReport
 
         // Read the entries after the database. If the member runs, its log would otherwise seem to have lost its end.
         WalContents contents = WriteAheadLog.Read(files, logs, start);
-        DirectoryReport report = Of(path, wal, backend, start, contents, (snapshot, IsComplete: !isLost));
-        if (MembershipReplay.IsOfAnotherCluster(report.Applied!, report.MemberId, start, contents.Entries))
+        var report = new DirectoryReport(path, wal, backend, start, contents, (snapshot, IsComplete: !isLost));
+        if (MembershipReplay.IsOfAnotherCluster(report.Stored.Applied, report.MemberId, start, contents.Entries))
         {
             // This is no damage that could be salvaged: a recovery would apply foreign writes to the database.
             throw new IOException($"its database and the log {logs} have no member in common, so they belong to different "
                 + "clusters");
         }
 
-        if (report.HasUnconfirmedMembers)
+        if (report.Facts.HasUnconfirmedMembers)
         {
             throw new StorageException($"{StartRefusals.DescribeLoss(file)}, and the log does not confirm the members in the "
                 + "database, so Quorate does not start there");
@@ -210,7 +215,7 @@ internal sealed record DirectoryReport
         }
 
         var start = new WalSnapshot(backend.ConsistentIndex, backend.ConsistentTerm, null);
-        return Of(path, wal, backend, start, left, (null, IsComplete: false)) with
+        return new DirectoryReport(path, wal, backend, start, left, (null, IsComplete: false)) with
         {
             DatabasePath = database,
             Damage = damage,
@@ -220,77 +225,25 @@ internal sealed record DirectoryReport
     private static Backend Open(IFileSystem databases, string path) =>
         Backend.Open(databases, path, new BoltOptions { InitialMapSize = 0, UnsafeNoSync = true });
 
-    /// <param name="before">As for <see cref="StoredState"/>.</param>
-    internal static DirectoryReport Of(string path, string? wal, Backend backend, WalSnapshot start, WalContents contents,
-        (Snapshot? Snapshot, bool IsComplete) before)
-    {
-        var options = new MemberOptions
-        {
-            Name = "",
-            DataDirectory = path,
-            WalDirectory = wal,
-            PeerUrls = [],
-            ClientUrls = [],
-            MaxLearners = int.MaxValue,
-        };
-        var stored = new StoredState(options, backend, start, contents, before);
-        stored.Version.CheckSupported();
-        var log = new MemberLogger(null);
-        StartFacts facts = stored.AddTo(new StartFacts { HasLog = true, IsFenced = new Fences(options, log).ForbidStart });
-        StartKind decision = StartRules.Decide(facts);
-        ulong commit = Math.Max(contents.HardState.Commit, stored.DatabaseIndex);
-        var memberships = PossibleMemberships.Replay(stored.Cluster, contents.Entries, stored.DatabaseIndex, commit);
-        ClusterView last = stored.Cluster.View;
-        return new DirectoryReport
-        {
-            Path = path,
-            MemberId = stored.Id,
-            ClusterId = last.ClusterId,
-            Cluster = last,
-            StoredMembers = stored.ListedMembers,
-            State = contents.HardState with { Commit = commit },
-            LastIndex = stored.LastIndex,
-            LastTerm = stored.LastTerm,
-            DatabaseIndex = stored.DatabaseIndex,
-            Revision = RevisionOf(backend),
-            StorageVersion = stored.Version.Storage,
-            OldEntries = contents.Entries.Count(entry => entry.Type == EntryType.Normal
-                && EntryPayload.TryReadId(entry.Data.Span, out _, out bool isOld) && isOld),
-            HasOldKeys = stored.HasV2Keys,
-            HasIgnoredOldKeys = options.Record.V2Loss.Exists,
-            HasUnconfirmedMembers = facts.HasUnconfirmedMembers,
-            Lineage = options.Record.Lineage.Read(),
-            IsFenced = facts.IsFenced,
-            Decision = decision,
-            Refusal = new StartRefusals(options, log).Find(decision, stored),
-            Memberships = memberships,
-            Entries = contents.Entries,
-            Applied = stored.Applied,
-            Former = last.Members.ContainsKey(stored.Id) ? null
-                : FindFormer(stored.Id, stored.Applied, before.Snapshot, contents.Entries),
-        };
-    }
-
     /// <summary>
     /// Collects the name and the URLs of a member that the membership does not list; null if no peer URL is found.
     /// </summary>
-    private static ClusterMember? FindFormer(ulong id, ClusterView applied, Snapshot? snapshot, List<Entry> entries)
+    private ClusterMember? FindFormer(Snapshot? snapshot)
     {
         IEnumerable<ClusterMember> saved = snapshot is { Data.Length: > 0 } ? V2Membership.Parse(snapshot.Data).Members : [];
-        ClusterMember member = applied.Sorted.Concat(saved).FirstOrDefault(each => each.Id == id)
-            ?? new ClusterMember(id, [], "", [], false);
-        foreach (Entry entry in entries)
+        ClusterMember member = Stored.Applied.Sorted.Concat(saved).FirstOrDefault(each => each.Id == MemberId) ?? Member;
+        foreach (Entry entry in Entries)
         {
             if (entry.Type == EntryType.ConfChange)
             {
-                if (RaftWire.DecodeConfChange(entry.Data) is { Context.Length: > 0 } change && change.NodeId == id
+                if (RaftWire.DecodeConfChange(entry.Data) is { Context.Length: > 0 } change && change.NodeId == MemberId
                     && ClusterMember.FromJson(change.Context.Span, out bool isPromotion) is var changed && !isPromotion)
                 {
                     member = member with { PeerUrls = changed.PeerUrls };
                 }
             }
             else if (EntryPayload.ReadMembership(entry.Data)?.ClusterMemberAttrSet is { MemberAttributes: { } attributes } set
-                && set.MemberID == id)
+                && set.MemberID == MemberId)
             {
                 member = member with { Name = attributes.Name, ClientUrls = [.. attributes.ClientUrls] };
             }
@@ -311,10 +264,4 @@ internal sealed record DirectoryReport
     private ulong? TermAt(ulong index) =>
         Entries.Count > 0 && index >= Entries[0].Index && index <= Entries[^1].Index
             ? Entries[(int)(index - Entries[0].Index)].Term : null;
-
-    private static long RevisionOf(Backend backend)
-    {
-        using BoltReadTransaction transaction = backend.BeginCopy();
-        return StateDigest.CurrentRevision(backend, transaction);
-    }
 }
