@@ -175,6 +175,7 @@ export async function deletion() {
   const page = await open('keys?prefix=%2Fold%2F');
   const dialog = page.getByRole('dialog');
   await button(page, 'Delete all').click();
+  await dialog.waitFor();
   assert.deepEqual(await dialog.locator('li').allTextContents(), ['/old/a', '/old/b', '/old/c']);
   await put('/old/b', 'new');
   await button(dialog, 'Delete').click();

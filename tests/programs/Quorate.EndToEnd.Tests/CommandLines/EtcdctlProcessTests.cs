@@ -77,7 +77,8 @@ public sealed class EtcdctlProcessTests(OneMember member) : IClassFixture<OneMem
     {
         Command command = await member.TypeAsync("""
             log=$(mktemp)
-            { printf '\nput piped 1\n\n\n'; for _ in $(seq 600); do [ -s $log ] || sleep 0.1; done; } | etcdctl txn 2> $log
+            { printf '\nput piped 1\n\n\n'; for _ in $(seq 600); do [ -s $log ] || sleep 0.1; done; } |
+              etcdctl txn --command-timeout=1m 2> $log
             cat $log; rm $log
             """);
         Assert.Matches("^SUCCESS\n\nOK\nWaiting for the end of the input: .*--interactive", command.Output);

@@ -39,7 +39,7 @@ public sealed class LockServiceTests(OneMember member) : IClassFixture<OneMember
     [Fact]
     public async Task A_hangup_leaves_the_command_running_and_its_lock_held()
     {
-        await using RunningProgram holder = Start($"kill -HUP $PPID; sleep 11; {Script}");
+        await using RunningProgram holder = Start($"kill -HUP $PPID; sleep 11; {Script}", "--ttl=100");
         await holder.PrintedAsync("step=");
 
         await FinishAsync(holder, 0);

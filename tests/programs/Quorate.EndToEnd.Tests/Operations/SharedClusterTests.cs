@@ -90,7 +90,8 @@ public sealed class SharedClusterTests : IDisposable
     {
         await using TestCluster cluster = await StartAsync(program);
         await using EtcdClient root = Connect(cluster, "root");
-        Ctl ctl = Ctl.To(cluster.Members[0]) with { Options = ["--user=root:secret", "--dial-timeout=1m"] };
+        string[] options = ["--user=root:secret", "--dial-timeout=1m", "--command-timeout=1m"];
+        Ctl ctl = Ctl.To(cluster.Members[0]) with { Options = options };
         async Task<string> ImportAsync(string file, int code = 0, params string[] flags)
         {
             Command command = await ctl.TryWithInputAsync(file,

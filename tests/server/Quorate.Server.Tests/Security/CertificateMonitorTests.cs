@@ -74,7 +74,7 @@ public sealed class CertificateMonitorTests : IDisposable
         }
 
         await server.ConcernAsync(ConcernKind.TlsFileInvalid, "authority.crt ends within a PEM block");
-        File.Copy(added.CaFile, _authority.CaFile, overwrite: true);
+        File.WriteAllBytes(_authority.CaFile, File.ReadAllBytes(added.CaFile));
         await server.ConcernAsync(ConcernKind.TlsFileInvalid, "no longer verifies its own");
     }
 

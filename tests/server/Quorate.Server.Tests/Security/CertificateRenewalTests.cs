@@ -29,7 +29,7 @@ public sealed class CertificateRenewalTests : IAsyncDisposable
         await PutAsync(_member.Root, "ann");
         Assert.True(await renewed.MoveNext());
 
-        File.Copy(new ExternalIssuer(_member.Folder, "other").CaFile, _member.ExternalFile, overwrite: true);
+        File.WriteAllBytes(_member.ExternalFile, File.ReadAllBytes(new ExternalIssuer(_member.Folder, "other").CaFile));
         await Assert.ThrowsAsync<RpcException>(() => renewed.MoveNext());
     }
 

@@ -102,7 +102,7 @@ public sealed class ExternalCallerTests : IAsyncDisposable
         GrpcChannel ann = _member.Connect(_member.Company.Issue("ann", "CN=ann"));
         IAsyncStreamReader<WatchResponse> watch = await WatchAsync(ann, "a");
 
-        File.Copy($"{_member.Folder}/authority.crt", _member.TrustedFile, overwrite: true);
+        File.WriteAllBytes(_member.TrustedFile, File.ReadAllBytes($"{_member.Folder}/authority.crt"));
 
         await Assert.ThrowsAsync<RpcException>(() => watch.MoveNext());
         await AssertFailsAsync(GetAsync(_member.Connect(_member.Company.Issue("ann", "CN=ann")), "a"), Remedy);
@@ -133,7 +133,7 @@ public sealed class ExternalCallerTests : IAsyncDisposable
         await PutAsync(_member.Connect(_member.Company.Issue("b", "CN=ann")), "ann");
         Assert.True(await watch.MoveNext());
 
-        File.Copy(successor.CaFile, _member.ExternalFile, overwrite: true);
+        File.WriteAllBytes(_member.ExternalFile, File.ReadAllBytes(successor.CaFile));
         await Assert.ThrowsAsync<RpcException>(() => watch.MoveNext());
         await PutAsync(_member.Connect(successor.Issue("c", "CN=ann")), "ann");
     }
