@@ -359,20 +359,24 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         Assert.Equal("a=1 b=stale", await StateAsync());
     }
 
-    /// <summary>The rename has copied all keys, and deleted /s/0 and /s/a, when it is interrupted.</summary>
+    /// <summary>The rename has copied all ten keys, and deleted the first eight, when it is interrupted.</summary>
     [Theory]
     [InlineData("put /p/a newer", "Wrote 2 of 2", "")]
-    [InlineData("put /p/c newer", "somebody has changed \"/p/c\"", "/s/b /s/c")]
-    [InlineData("del /s/c", "somebody has deleted \"/s/c\" meanwhile, and its copy \"/p/c\" remains", "/s/b")]
-    [InlineData("del /s/b", "does not show that this rename did it. Its copy \"/p/b\" remains. Delete a copy only", "/s/c")]
-    [InlineData("compaction 10", "revision 5 is compacted", "/s/b /s/c")]
+    [InlineData("put /p/j newer", "somebody has changed \"/p/j\"", "/s/i /s/j")]
+    [InlineData("del /s/j", "somebody has deleted \"/s/j\" meanwhile, and its copy \"/p/j\" remains", "/s/i")]
+    [InlineData("del /s/i", "or somebody else has deleted \"/s/i\", whose copy \"/p/i\" remains. A copy may be all", "/s/j")]
+    [InlineData("compaction 22", "revision 11 is compacted", "/s/i /s/j")]
     public async Task The_command_that_resumes_a_rename_keeps_the_protection_of_its_plan(string change, string message,
         string left)
     {
-        await PutAsync("/s/0=0", "/s/a=1", "/s/b=2", "/s/c=3");
+        await _cluster.DisposeAsync();
+        _cluster = await EtcdTestCluster.StartAsync();
+        _client = Connect();
+        await PutAsync([.. "abcdefghij".Select(name => $"/s/{name}=1")]);
         string resume = CommandsIn(await RunAsync("rename /s/ /p/ --prefix --dry-run"))[0];
-        await PutAsync("/p/0=0", "/p/a=1", "/p/b=2", "/p/c=3");
-        await RunAsync("txn", "\ndel /s/a\ndel /s/0\n\n\n");
+        await PutAsync([.. "abcdefghij".Select(name => $"/p/{name}=1")]);
+        IEnumerable<char> deleted = "abcdefgh".OrderBy(name => PlanWriter.RankOf(ByteString.CopyFromUtf8($"/p/{name}")));
+        await RunAsync("txn", $"\n{string.Concat(deleted.Select(name => $"del /s/{name}\n"))}\n\n");
         await RunAsync(change);
         Assert.Contains(message, await RunAsync(resume, code: left.Length == 0 ? 0 : 1));
         Assert.Equal(left, string.Join(' ', (await _client.GetPrefixAsync("/s/")).Select(pair => pair.KeyText)));
@@ -382,7 +386,7 @@ public sealed class PrefixCommandTests : IAsyncLifetime
     [Theory]
     [InlineData("del /s/b", "somebody has deleted \"/s/b\" meanwhile, and its copy \"/p/b\" remains\n")]
     [InlineData("del /s/b /s/d", "its copy \"/p/b\" remains. The same holds for 1 key after it")]
-    [InlineData("del /s/a", "Its copy \"/p/a\" remains")]
+    [InlineData("del /s/a", "whose copy \"/p/a\" remains")]
     [InlineData("del /s/d", "a key was deleted since the plan, or")]
     [InlineData("del /s/e", "a key was deleted since the plan, or")]
     public async Task A_rename_that_was_interrupted_while_copying_names_the_copy_of_a_deleted_source(string change,

@@ -23,6 +23,9 @@ internal sealed record KeyMove(ByteString From, ByteString To, bool IsPrefix, bo
 
     public PlanKind Kind => IsRename ? PlanKind.Rename : PlanKind.Copy;
 
+    public ByteString NewNameOf(ByteString source) =>
+        UnsafeByteOperations.UnsafeWrap((byte[])[.. To.Span, .. source.Span[From.Length..]]);
+
     /// <summary>The same request for the folders with these names.</summary>
     public KeyMove WithSeparators() => this with
     {

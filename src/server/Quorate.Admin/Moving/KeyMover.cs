@@ -121,7 +121,8 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
 
         async Task<bool> IsOwnDeletionAsync(MovedKey key)
         {
-            lastDeleted ??= await RenameHistory.FindLastDeletedAsync(_live, found.Revision, cancellation).ConfigureAwait(false);
+            lastDeleted ??= await RenameHistory.FindLastDeletedAsync(_live, move, found.Revision, cancellation)
+                .ConfigureAwait(false);
             return key.Source.Key.Span.SequenceCompareTo(lastDeleted.Span) <= 0;
         }
     }
@@ -302,7 +303,7 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
 
     private KeyValue DestinationOf(KeyValue source)
     {
-        ByteString key = UnsafeByteOperations.UnsafeWrap((byte[])[.. move.To.Span, .. source.Key.Span[move.From.Length..]]);
+        ByteString key = move.NewNameOf(source.Key);
 
         // No destination may lie among the sources. All do if /a/ moves to /a/b/, and those of /a/b/b/ do if /a/b/ moves to /a/.
         return move.IsPrefix && key.Span.StartsWith(move.From.Span)

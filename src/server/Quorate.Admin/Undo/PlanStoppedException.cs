@@ -16,9 +16,9 @@ internal class PlanStoppedException(string message) : Exception(message)
 
     /// <summary>Like <see cref="AtCopyOfDeleted"/>, where an interrupted run of the rename may have deleted the source.</summary>
     public static PlanStoppedException AtUnexplainedDeletion(KeyValue source, KeyValue copy, long others) => new(
-        $"{GoText.Quote(source.Key.Span)} is deleted, and the history does not show that this rename did it. Its copy "
-        + $"{GoText.Quote(copy.Key.Span)} remains{DescribeOthers(others)}. Delete a copy only if somebody meant to delete its "
-        + "key. A new plan renames the rest");
+        $"the history does not show whether this rename or somebody else has deleted {GoText.Quote(source.Key.Span)}, whose copy "
+        + $"{GoText.Quote(copy.Key.Span)} remains{DescribeOthers(others)}. A copy may be all that is left of its key. A new plan "
+        + "keeps the copies, and renames the rest");
 
     /// <param name="step">Its action tells why it cannot be written.</param>
     public static PlanStoppedException At(PlanStep step)

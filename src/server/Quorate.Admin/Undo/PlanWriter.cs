@@ -35,6 +35,12 @@ internal sealed class PlanWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     public static long SizeOf(PlanStep step) =>
         (2L * step.Key.Length) + (step.Then?.Value.Length ?? 0) + (step.Guard?.Key.Length ?? 0);
 
+    /// <summary>
+    /// Orders the deletions of a rename within a transaction, by the names of their copies. A resumed rename recognizes its own
+    /// deletions by that order; see <c>RenameHistory</c>.
+    /// </summary>
+    public static ulong RankOf(ByteString copy) => PlanDigest.HashOf(copy.Span);
+
     /// <summary>Writes all steps in one transaction. Returns false, without a write, if it is too large.</summary>
     /// <param name="condition">A further condition of the transaction; null for none.</param>
     /// <exception cref="PlanStoppedException">A condition has failed, and nothing was written.</exception>
@@ -317,10 +323,8 @@ internal sealed class PlanWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     {
         var request = new TxnRequest();
         HashSet<ByteString> compared = [];
-
-        // The reversed order marks the deletions of a rename in the history; see RenameHistory.
         bool deletesSources = batch.All(step => step is { Then: null, Guard: not null });
-        foreach (PlanStep step in deletesSources ? batch.Reverse() : batch)
+        foreach (PlanStep step in deletesSources ? [.. batch.OrderBy(each => RankOf(each.Guard!.Key))] : batch)
         {
             ByteString key = step.Key;
             RequireUnchanged(key, step.Now);

@@ -87,8 +87,7 @@ public sealed class KeyMoverTests
         string expected = (await etcd.StateAsync()).Replace("/p/", "/q/", StringComparison.Ordinal);
         var mover = new KeyMover(etcd.Client, s_rename) { MayBeRepeated = true };
         MovePlan plan = await PlanAsync(mover);
-        await Assert.ThrowsAsync<IOException>(() => WriteAsync(mover, plan, isAtOnce: false,
-            _ => steps = steps > 1 ? steps - 1 : throw new IOException("the connection has ended")));
+        await InterruptAsync(mover, plan, steps);
         Assert.True(await WriteAsync(mover, plan, isAtOnce: false));
         Assert.Equal(expected, await etcd.StateAsync());
     }
@@ -137,20 +136,20 @@ public sealed class KeyMoverTests
     [InlineData(100, "0000 0001 0002")]
     [InlineData(101, "0050")]
     [InlineData(101, "0050 0051")]
-    [InlineData(101, "0051 0050 0052")]
+    [InlineData(101, "0051 0050")]
+    [InlineData(101, "0057 0056 0055 0054 0053 0052 0051 0050")]
     public async Task A_resumed_rename_names_the_copies_of_its_next_sources_if_somebody_has_deleted_those(int steps, string names)
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         await etcd.PutManyAsync(100);
         var mover = new KeyMover(etcd.Client, s_rename) { MayBeRepeated = true };
         MovePlan plan = await PlanAsync(mover);
-        await Assert.ThrowsAsync<IOException>(() => WriteAsync(mover, plan, isAtOnce: false,
-            _ => steps = steps > 1 ? steps - 1 : throw new IOException("the program was killed")));
+        await InterruptAsync(mover, plan, steps);
         string[] deleted = names.Split(' ');
         await DeleteAsync("/p/");
 
         PlanStoppedException error = await Assert.ThrowsAsync<PlanStoppedException>(() => WriteAsync(mover, plan, false));
-        Assert.Contains($"Its copy \"/q/{deleted.Min()}\" remains", error.Message);
+        Assert.Contains($"whose copy \"/q/{deleted.Min()}\" remains", error.Message);
         Assert.Equal(deleted.Length > 1, error.Message.Contains($"holds for {deleted.Length - 1} key", StringComparison.Ordinal));
 
         await DeleteAsync("/q/");
@@ -165,6 +164,40 @@ public sealed class KeyMoverTests
                 new RequestOp { RequestDeleteRange = new() { Key = ByteString.CopyFromUtf8(prefix + name) } }));
             return etcd.Client.CallAsync(request, EtcdClient.StartTxn, isRead: false, default);
         }
+    }
+
+    [Fact]
+    public async Task A_resumed_rename_does_not_take_the_deletions_of_another_rename_for_its_own()
+    {
+        await using UndoCluster etcd = await UndoCluster.StartAsync();
+        await etcd.PutManyAsync(100);
+        var mover = new KeyMover(etcd.Client, s_rename) { MayBeRepeated = true };
+        MovePlan plan = await PlanAsync(mover);
+        await InterruptAsync(mover, plan, 100);
+        var other = new KeyMover(etcd.Client, s_rename with { To = ByteString.CopyFromUtf8("/r/") });
+        await InterruptAsync(other, await PlanAsync(other), 101);
+
+        PlanStoppedException error = await Assert.ThrowsAsync<PlanStoppedException>(() => WriteAsync(mover, plan, false));
+        Assert.Contains("whose copy \"/q/0000\" remains. The same holds for 49 keys after it", error.Message);
+    }
+
+    [Fact]
+    public async Task A_rename_resumes_after_other_writes_without_a_progress_request()
+    {
+        await using UndoCluster etcd = await UndoCluster.StartAsync();
+        await etcd.PutManyAsync(100);
+        await using FakeServer server =
+            await FakeServer.StartAsync(new ForgetfulMember(etcd.Client), new WatchesWithoutProgress(etcd.Client));
+        await using var client = new EtcdClient(Patient.Options with { Endpoints = [server.Endpoint] });
+        var mover = new KeyMover(client, s_rename) { MayBeRepeated = true };
+        MovePlan plan = await PlanAsync(mover);
+        await etcd.PutAsync("/p/brief=1");
+        await etcd.Client.DeleteAsync("/p/brief");
+        await InterruptAsync(mover, plan, 101);
+        await etcd.PutAsync("/z=1");
+
+        Assert.True(await WriteAsync(mover, plan, isAtOnce: false).WaitAsync(TimeSpan.FromMinutes(1)));
+        Assert.Equal(0, await etcd.Client.CountAsync(KeyRange.Prefix("/p/")));
     }
 
     [Fact]
@@ -205,8 +238,28 @@ public sealed class KeyMoverTests
     private static async Task<MovePlan> PlanAsync(KeyMover mover) =>
         (await mover.PlanAsync(earlier: null, _ => Task.CompletedTask, default)).Plan;
 
+    private static Task<IOException> InterruptAsync(KeyMover mover, MovePlan plan, int steps) =>
+        Assert.ThrowsAsync<IOException>(() => WriteAsync(mover, plan, isAtOnce: false,
+            _ => steps = steps > 1 ? steps - 1 : throw new IOException("the connection has ended")));
+
     private static Task<bool> WriteAsync(KeyMover mover, MovePlan plan, bool isAtOnce, Action<PlanStep>? report = null) =>
         mover.WriteAsync(plan.Revision, plan.Digest, isAtOnce, mover.CreateWriter(report ?? (_ => { })), default);
+
+    /// <summary>Passes a watch on, and ignores all later requests, as the proxy of Go etcd does with progress requests.</summary>
+    private sealed class WatchesWithoutProgress(EtcdClient member) : Watch.WatchBase
+    {
+        public override async Task Watch(IAsyncStreamReader<WatchRequest> requestStream,
+            IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context)
+        {
+            await requestStream.MoveNext();
+            WatchCreateRequest request = requestStream.Current.CreateRequest;
+            using var reader = new WatchReader(member, request, context.CancellationToken) { ReportsCreation = true };
+            while (true)
+            {
+                await responseStream.WriteAsync(await reader.ReadAsync());
+            }
+        }
+    }
 
     /// <summary>Passes calls on, and reports a timeout for each deletion that has succeeded.</summary>
     private sealed class ForgetfulMember(EtcdClient member) : KV.KVBase
