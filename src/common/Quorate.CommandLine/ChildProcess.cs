@@ -112,9 +112,9 @@ internal static class ChildProcess
             return null;
         }
 
-        string reason = error == NotPermitted ? "permission denied" : "no such file or directory";
-        return words[0].Contains('/', StringComparison.Ordinal) ? $"fork/exec {words[0]}: {reason}"
-            : $"exec: {GoText.Quote(words[0])}: executable file not found in $PATH";
+        return error is NotFound or NotPermitted && !words[0].Contains('/', StringComparison.Ordinal)
+            ? $"exec: {GoText.Quote(words[0])}: executable file not found in $PATH"
+            : $"fork/exec {words[0]}: {Marshal.GetPInvokeErrorMessage(error).ToLowerInvariant()}";
     }
 
     /// <param name="reapsOthers">Whether to reap adopted orphans meanwhile, which would otherwise stay as zombies.</param>

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Runtime.Versioning;
 
 namespace Quorate.CommandLine.Tests;
 
@@ -49,6 +50,21 @@ public sealed class ChildProcessTests : IDisposable
         await running;
         await Eventually.HoldsAsync(() => !ProcessTable.IsRunning(step));
         Assert.False(File.Exists($"{Marker}.done"));
+    }
+
+    [Theory]
+    [InlineData(UnixFileMode.UserRead, "permission denied")]
+    [InlineData(UnixFileMode.UserRead | UnixFileMode.UserExecute, "exec format error")]
+    [LinuxOnly]
+    [SupportedOSPlatform("linux")]
+    public void A_file_that_cannot_be_started_is_not_called_missing(UnixFileMode mode, string reason)
+    {
+        File.WriteAllText(Marker, "echo a script without its first line\n");
+        File.SetUnixFileMode(Marker, mode);
+
+        (_, string? fault) = ChildProcess.Run([Marker], new Dictionary<string, string>(), hasInput: false);
+
+        Assert.Equal($"fork/exec {Marker}: {reason}", fault);
     }
 
     /// <summary>The child ends only after its parent has become "sleep", which reaps nobody.</summary>
