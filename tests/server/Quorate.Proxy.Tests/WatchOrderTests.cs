@@ -58,7 +58,10 @@ public sealed class WatchOrderTests
             Answers.Writer.WriteAsync($"{message.WatchId} {message.Created} {message.Canceled}", cancellationToken).AsTask();
     }
 
-    /// <summary>Answers each watch only after the one with the next start revision.</summary>
+    /// <summary>
+    /// Answers each watch only after the one with the next start revision. The first watch is up to date at once, so the proxy
+    /// opens it a second time as a shared watch.
+    /// </summary>
     private sealed class ReversingMember : Watch.WatchBase
     {
         private readonly TaskCompletionSource[] _sent = [.. Enumerable.Range(0, Count).Select(_ => new TaskCompletionSource())];
@@ -70,7 +73,7 @@ public sealed class WatchOrderTests
             long id = requestStream.Current.CreateRequest.StartRevision;
             await (id < Count ? _sent[id].Task : Task.CompletedTask);
             await responseStream.WriteAsync(new WatchResponse { Header = new(), Created = true, Canceled = id == Forbidden });
-            _sent[id - 1].SetResult();
+            _sent[id - 1].TrySetResult();
             await Task.Delay(Timeout.Infinite, context.CancellationToken);
         }
     }
