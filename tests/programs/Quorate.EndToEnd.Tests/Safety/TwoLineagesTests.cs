@@ -155,7 +155,9 @@ public sealed class TwoLineagesTests
         cluster.Members[0].Restart();
         await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", "key", "value");
         await Ctl.To(cluster.Members[0]).RunAsync("member", "add", "typo", $"--peer-urls={Host.Loopback().PeerUrl}", LongTimeout);
-        await cluster.Members[0].KillAsync();
+
+        // A clean stop commits the database. After a kill, that may still have three voters, which rules out a second forcing.
+        await cluster.Members[0].Program!.StopAsync();
         cluster.Members[0].Restart();
         await Ctl.To(cluster.Members[0]).UntilAsync(_ => true, "put", "key", "value");
 
