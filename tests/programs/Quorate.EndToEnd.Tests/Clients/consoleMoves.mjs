@@ -101,7 +101,7 @@ export async function moveFolder() {
     const before = await put('/w/other', '');
     await (await plan(page, 'Rename…', '/w/prod/')).getByLabel('Overwrite 1 existing key').check();
     await dialog.getByText('1 key will be made permanent, as under the old name, in spite of a lease').waitFor();
-    await picture(page, 'rename', 560);
+    await picture(page, 'rename', 640);
     await answer(page, 'Rename', 'Renamed 4 keys.');
     assert.deepEqual([await stored('/w/staging/'), await stored('/w/prod/')], [{}, { ...content, lock: `@${lease}`, own: '1' }]);
     assert.equal(await put('/w/other', ''), before + 2);
