@@ -69,8 +69,8 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
     /// </summary>
     /// <remarks>
     /// A rename deletes its sources in the order of their names, and only when all are copied. So a source that is missing behind
-    /// one that remains was deleted by somebody else. For those before it, <see cref="RenameHistory"/> tells how far the rename
-    /// has come. If none remains, there is nothing to continue.
+    /// one that remains was deleted by somebody else. For those before it, <see cref="RenameHistory"/> tells who has deleted
+    /// them. If none remains, there is nothing to continue.
     /// </remarks>
     /// <exception cref="PlanStoppedException">The copy of a source that somebody else has deleted remains, or may.</exception>
     public async Task<bool> ContinuesAsync(MovePlan found, PlanDigest digest, CancellationToken cancellation)
@@ -93,7 +93,7 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
 
         var whole = new MovePlan(move, _live.ClusterId, found.Revision);
         bool isBehindRemaining = false;
-        ByteString? lastDeleted = null;
+        HashSet<ulong>? unmarked = null;
         (MovedKey Key, bool IsProven)? first = null;
         long survivors = 0;
         await foreach ((MovedKey key, KeyValue? source) in ReadPastAsync(found.Revision, cancellation).ConfigureAwait(false))
@@ -121,9 +121,8 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
 
         async Task<bool> IsOwnDeletionAsync(MovedKey key)
         {
-            lastDeleted ??= await RenameHistory.FindLastDeletedAsync(_live, move, found.Revision, cancellation)
-                .ConfigureAwait(false);
-            return key.Source.Key.Span.SequenceCompareTo(lastDeleted.Span) <= 0;
+            unmarked ??= await RenameHistory.FindUnmarkedAsync(_live, move, found.Revision, cancellation).ConfigureAwait(false);
+            return !unmarked.Contains(PlanWriter.RankOf(key.Then.Key));
         }
     }
 

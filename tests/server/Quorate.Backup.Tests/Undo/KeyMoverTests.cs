@@ -182,6 +182,23 @@ public sealed class KeyMoverTests
     }
 
     [Fact]
+    public async Task A_later_rename_of_a_part_to_the_same_name_does_not_hide_the_deletions_before_it()
+    {
+        await using UndoCluster etcd = await UndoCluster.StartAsync();
+        await etcd.PutManyAsync(100);
+        var mover = new KeyMover(etcd.Client, s_rename) { MayBeRepeated = true };
+        MovePlan plan = await PlanAsync(mover);
+        await InterruptAsync(mover, plan, 101);
+        await etcd.Client.DeleteAsync(KeyRange.Prefix("/p/005"));
+        var part = new KeyMover(etcd.Client,
+            s_rename with { From = ByteString.CopyFromUtf8("/p/006"), To = ByteString.CopyFromUtf8("/q/006") });
+        Assert.True(await WriteAsync(part, await PlanAsync(part), isAtOnce: true));
+
+        PlanStoppedException error = await Assert.ThrowsAsync<PlanStoppedException>(() => WriteAsync(mover, plan, false));
+        Assert.Contains("whose copy \"/q/0050\" remains. The same holds for 9 keys after it", error.Message);
+    }
+
+    [Fact]
     public async Task A_rename_resumes_after_other_writes_without_a_progress_request()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
