@@ -108,7 +108,7 @@ public sealed class ClusterVerdictTests
 
     [Theory]
     [InlineData(true, "other words", true)]
-    [InlineData(false, "Keys fill the memory on a member of the previous release", true)]
+    [InlineData(false, "Keys fill the memory", false)]
     [InlineData(false, "Keys take 80 % of their memory", false)]
     public void The_advice_for_NOSPACE_follows_what_a_member_reports_of_its_memory(bool isFull, string text, bool blamesMemory)
     {

@@ -2,9 +2,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
-using Grpc.Core;
 using Quorate.Etcdctl.Commands;
-using Quorate.Protocol;
 using Quorate.Protocol.Transport.Issuing;
 using Quorate.Protocol.Transport.Tls;
 using Quorate.Server.Hosting;
@@ -100,26 +98,6 @@ public sealed class SecretCommandTests : IDisposable
         Assert.Equal(isTaken, (await RunAsync("cluster secret trust ~/s ~/chain")).Code == 0);
         Assert.Equal(isTaken ? 2 : 0, ClusterSecret.Open($"{_directory}/s").Read().Clients.External.Count);
         Assert.Equal(isTaken, (await RunAsync("cluster secret new ~/t --trust-client-ca=~/chain")).Code == 0);
-    }
-
-    [Theory]
-    [InlineData("0.10.0", 1, false, 1)]
-    [InlineData("0.10.0", 1, true, 0)]
-    [InlineData("0.10.0", 0, false, 0)]
-    [InlineData("0.11.0", 1, false, 0)]
-    public async Task Status_warns_of_external_CAs_without_authentication_before_an_upgrade(string release, long changed,
-        bool isEnabled, int expected)
-    {
-        await using FakeServer server = await FakeServer.StartAsync(new AuthStatusService(isEnabled));
-        await using Client.EtcdClient client = Quorate.Tests.Support.Patient.Client(server.Endpoint);
-        var member = new MemberObservation(1, "m", [], [], IsLearner: false, MemberCondition.Running)
-        {
-            IsLeader = true,
-            QuorateVersion = release,
-            Secret = new() { ExternalChanged = changed },
-        };
-
-        Assert.Equal(expected, (await ExternalCaUpgradeAdvice.FindAsync([member], client)).Count);
     }
 
     [Fact]
@@ -324,11 +302,5 @@ public sealed class SecretCommandTests : IDisposable
     {
         (int code, _, string error) = await RunAsync(command);
         Assert.Equal((0, ""), (code, error));
-    }
-
-    private sealed class AuthStatusService(bool isEnabled) : Protocol.Auth.AuthBase
-    {
-        public override Task<AuthStatusResponse> AuthStatus(AuthStatusRequest request, ServerCallContext context) =>
-            Task.FromResult(new AuthStatusResponse { Enabled = isEnabled });
     }
 }

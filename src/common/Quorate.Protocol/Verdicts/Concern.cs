@@ -10,9 +10,6 @@ namespace Quorate;
 /// <param name="Command">The shell command that the text recommends; null if there is none.</param>
 public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, string? Command = null)
 {
-    /// <summary>The phrase by which release 0.10.0 sends and recognizes <see cref="IsMemoryFull"/>.</summary>
-    internal const string FullMemory = "fill the memory";
-
     /// <summary>
     /// What is wrong and what to do. Parts of it come from other hosts, and applications print it, so its invisible characters
     /// are escaped.
@@ -42,8 +39,7 @@ public sealed record Concern(ConcernKind Kind, ulong MemberId, string Text, stri
         new(Enum.IsDefined((ConcernKind)finding.Kind) ? (ConcernKind)finding.Kind : ConcernKind.Other, finding.MemberId,
             finding.Text)
         {
-            IsMemoryFull = finding.IsMemoryFull
-                || (finding.Kind == (int)ConcernKind.MemoryLow && finding.Text.Contains(FullMemory, StringComparison.Ordinal)),
+            IsMemoryFull = finding.IsMemoryFull,
         };
 
     internal MemberFinding ToFinding() =>

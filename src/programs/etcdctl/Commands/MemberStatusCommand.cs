@@ -36,11 +36,7 @@ internal static class MemberStatusCommand
 
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         ClusterVerdict verdict = await client.GetVerdictAsync().ConfigureAwait(false);
-        IReadOnlyList<Concern> concerns =
-        [
-            .. await CompactionAdvice.AddAsync(verdict, client).ConfigureAwait(false),
-            .. await ExternalCaUpgradeAdvice.FindAsync(verdict.Members, client).ConfigureAwait(false),
-        ];
+        IReadOnlyList<Concern> concerns = await CompactionAdvice.AddAsync(verdict, client).ConfigureAwait(false);
         Printer printer = context.Printer;
         bool isForPeople = context.Format is "simple" or "table";
         if (isForPeople)

@@ -120,7 +120,7 @@ internal sealed class MemoryAlarm(MemberContext local, Applier applier, Proposer
 
         _hasWarned = fullness >= WarningShare * ClearShare;
         bool isFull = _stores.Alarms.HasNoMemory && fullness >= ClearShare;
-        string share = isFull ? Concern.FullMemory : $"take {fullness * 100:0} % of their memory";
+        string share = isFull ? "fill the memory" : $"take {fullness * 100:0} % of their memory";
         string outcome = !_stores.Alarms.HasNoMemory && _heap.QuorumLimit > _heap.DataCapacity
             ? "The others have more, so writes continue, and this member will stop soon after it is full"
             : "Writes are refused when no quorum has room";
