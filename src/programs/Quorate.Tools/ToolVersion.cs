@@ -1,4 +1,5 @@
 using System.Reflection;
+using Quorate.Protocol;
 
 namespace Quorate.Tools;
 
@@ -9,8 +10,8 @@ internal static class ToolVersion
     /// Scripts parse etcd's two lines, so Quorate's release comes last. It is spelled as in "etcd --version", which a search for
     /// "version" in lower case does not match.
     /// </summary>
-    public static string Text(string program, string etcdVersion) =>
-        $"{program} version: {etcdVersion}\nAPI version: 3.7\nQuorate Version: {Release}\n";
+    public static string Text(string program) =>
+        $"{program} version: {EtcdReleases.Of37}\nAPI version: 3.7\nQuorate Version: {Release}\n";
 
     private static string Release =>
         typeof(ToolVersion).Assembly.GetCustomAttribute<AssemblyInformationalVersionAttribute>()!.InformationalVersion;

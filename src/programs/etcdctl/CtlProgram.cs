@@ -14,8 +14,6 @@ namespace Quorate.Etcdctl;
 /// </summary>
 internal static class CtlProgram
 {
-    public const string Version = "3.7.1";
-
     private static readonly IReadOnlyList<CommandSection> s_sections =
     [
         new("Key-value commands",
@@ -84,7 +82,7 @@ internal static class CtlProgram
             Print("The following options can be passed to any command:\n\n"
                 + HelpText.Lines(CtlFlags.Define().All.Where(flag => flag != CommonFlags.Help)))),
         new("version", "", "Prints the version of etcdctl", "etcdctl version", _ => { }, _ =>
-            Print(ToolVersion.Text("etcdctl", Version))),
+            Print(ToolVersion.Text("etcdctl"))),
     ], CtlFlags.Define, new Dictionary<string, string>
     {
         ["migrate"] = "etcdutl migrate",

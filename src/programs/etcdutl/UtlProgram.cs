@@ -15,8 +15,6 @@ namespace Quorate.Etcdutl;
 /// </summary>
 internal static class UtlProgram
 {
-    public const string Version = "3.7.1";
-
     private static readonly IReadOnlyList<CommandSection> s_sections =
     [
         new("Commands",
@@ -109,7 +107,7 @@ internal static class UtlProgram
             "etcdutl undo /config/ --revision 41", PrefixCommands.UndoFlags,
             context => PrefixCommands.Run(context, UndoCommand.RunAsync)),
         new("version", "", "Prints the version of etcdutl", "etcdutl version", _ => { },
-            _ => Print(ToolVersion.Text("etcdutl", Version))),
+            _ => Print(ToolVersion.Text("etcdutl"))),
     ], GlobalFlags);
 
     public static int Run(string[] arguments)

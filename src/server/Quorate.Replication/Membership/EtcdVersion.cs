@@ -1,17 +1,19 @@
+using Quorate.Protocol;
+
 namespace Quorate.Replication.Membership;
 
 /// <summary>The etcd versions that Quorate is compatible with.</summary>
 internal static class EtcdVersion
 {
     /// <summary>The etcd version whose behaviour Quorate has, unless --compat-version selects an older one.</summary>
-    public const string Newest = "3.7.1";
+    public const string Newest = EtcdReleases.Of37;
 
     /// <summary>Returns the full version to announce for a minor version from --compat-version.</summary>
     public static string FullFor(Version minor) => minor.Minor switch
     {
-        4 => "3.4.44",
-        5 => "3.5.33",
-        6 => "3.6.14",
+        4 => EtcdReleases.Of34,
+        5 => EtcdReleases.Of35,
+        6 => EtcdReleases.Of36,
         _ => Newest,
     };
 

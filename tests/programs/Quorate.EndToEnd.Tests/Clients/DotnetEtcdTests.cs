@@ -99,7 +99,7 @@ public sealed class DotnetEtcdTests : IAsyncLifetime
     public async Task The_dotnet_etcd_client_reads_the_cluster_status_and_authenticates()
     {
         Assert.Equal("m1", Assert.Single((await _client.MemberListAsync(new MemberListRequest())).Members).Name);
-        Assert.Equal("3.7.1", (await _client.StatusAsync(new StatusRequest())).Version);
+        Assert.Equal("3.7.5", (await _client.StatusAsync(new StatusRequest())).Version);
         await _client.UserAddAsync(new AuthUserAddRequest { Name = "root", Password = "secret" });
         await _client.UserGrantRoleAsync(new AuthUserGrantRoleRequest { User = "root", Role = "root" });
         await _client.AuthEnableAsync(new AuthEnableRequest());

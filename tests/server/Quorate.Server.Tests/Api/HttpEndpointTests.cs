@@ -21,7 +21,7 @@ public sealed class HttpEndpointTests
     public async Task A_healthy_member_answers_like_etcd_on_the_version_health_and_debug_endpoints()
     {
         await using TestServer server = await TestServer.StartAsync();
-        Assert.Equal((200, """{"etcdserver":"3.7.1","etcdcluster":"3.7.0","storage":"3.7.0"}"""),
+        Assert.Equal((200, """{"etcdserver":"3.7.5","etcdcluster":"3.7.0","storage":"3.7.0"}"""),
             await GetAsync(server, "/version"));
         Assert.Equal((200, """{"health":"true","reason":""}"""), await GetAsync(server, "/health"));
         Assert.Equal((200, "ok\n"), await GetAsync(server, "/livez"));
@@ -223,7 +223,7 @@ public sealed class HttpEndpointTests
     {
         await using TestServer server = await TestServer.StartAsync(options =>
             options with { CompatVersion = new Version(3, 5) });
-        Assert.Equal((200, """{"etcdserver":"3.5.33","etcdcluster":"3.5.0"}"""), await GetAsync(server, "/version"));
+        Assert.Equal((200, """{"etcdserver":"3.5.37","etcdcluster":"3.5.0"}"""), await GetAsync(server, "/version"));
         using HttpResponseMessage wrong = await server.Http.GetAsync("/v3/kv/range");
         Assert.Equal((405, "Method Not Allowed"), ((int)wrong.StatusCode, await wrong.Content.ReadAsStringAsync()));
         using HttpResponseMessage failed = await server.Http.PostAsync("/v3/kv/range", new StringContent("{}"));

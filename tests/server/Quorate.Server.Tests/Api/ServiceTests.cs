@@ -90,7 +90,7 @@ public sealed class ServiceTests : IAsyncLifetime
     {
         StatusResponse status = _maintenance.Status(new StatusRequest());
         Assert.Equal("3.7.0", status.StorageVersion);
-        Assert.Equal(("3.7.1", _server.Member.Id, 2147483648L), (status.Version, status.Leader, status.DbSizeQuota));
+        Assert.Equal(("3.7.5", _server.Member.Id, 2147483648L), (status.Version, status.Leader, status.DbSizeQuota));
         Assert.True(status is { DowngradeInfo.Enabled: false, IsLearner: false, RaftIndex: > 0, DbSize: > 0 });
         Alarm(AlarmRequest.Types.AlarmAction.Activate, AlarmType.Nospace);
         Assert.Equal((8, "etcdserver: mvcc: database space exceeded"),

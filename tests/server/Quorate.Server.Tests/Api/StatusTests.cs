@@ -12,6 +12,7 @@ public sealed class StatusTests
     public void A_status_response_does_not_report_a_peer_with_an_old_etcd_patch_release_as_an_error()
     {
         VirtualCluster cluster = VirtualCluster.Started("a", "b");
+        cluster[1].ImitatesGo = true;
         cluster[1].ReportedVersion = "3.5.16";
         cluster.RunFor(TimeSpan.FromMinutes(2));
 

@@ -63,6 +63,26 @@ public sealed class OutgoingStreamTests
         };
     }
 
+    /// <summary>Go etcd closes a stream that is silent for 5 s (spec 04 §5.5).</summary>
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task An_idle_stream_of_either_kind_carries_link_heartbeats(bool isAppendStream)
+    {
+        var pipe = new Pipe();
+        using var stream = new OutgoingStream(isAppendStream, new MemberMetrics().ClientSentBytes);
+        Task running = stream.RunAsync(pipe.Writer, output: null, TimeProvider.System, CancellationToken.None);
+
+        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(60));
+        ReadOnlySequence<byte> bytes = (await pipe.Reader.ReadAsync(limit.Token)).Buffer;
+
+        Assert.True(isAppendStream ? new AppendStreamCodec().TryRead(ref bytes, from: 0, to: 0, out Message? message)
+            : MessageStreamCodec.TryRead(ref bytes, out message));
+        Assert.Null(message);
+        stream.Dispose();
+        await running.WaitAsync(limit.Token);
+    }
+
     /// <summary>A writer that discards all bytes, but throws if it is called on the thread that created it.</summary>
     private sealed class FailingWriter : PipeWriter
     {

@@ -36,7 +36,7 @@ internal sealed class PatchReleaseCheck(MemberContext local)
         {
             if (versions[index] is { } version)
             {
-                Compare(others[index], version.Server);
+                await CompareAsync(others[index], version.Server).ConfigureAwait(false);
             }
         }
 
@@ -49,11 +49,23 @@ internal sealed class PatchReleaseCheck(MemberContext local)
             $"memberID:{old.Key} runs etcd {old.Value.Version}, an old patch release that applies some writes differently")];
     }
 
-    private void Compare(ClusterMember other, string version)
+    private async Task CompareAsync(ClusterMember other, string version)
     {
         if (EtcdPatchDifferences.DifferencesOf(version) is not { } old)
         {
             _outdated.Remove(other.Id);
+            return;
+        }
+
+        // Quorate follows the newest rules, whichever release of etcd it announces. A peer that does not answer may be either.
+        PeerAnswer answer = await local.AskAsync(other, local.Ending).ConfigureAwait(false);
+        if (!answer.RunsGo)
+        {
+            if (answer.IsOurs)
+            {
+                _outdated.Remove(other.Id);
+            }
+
             return;
         }
 
@@ -67,6 +79,6 @@ internal sealed class PatchReleaseCheck(MemberContext local)
         _log.Warn("a member runs an old patch release of etcd that applies some writes differently, so its data can diverge",
             _log.Local, ("remote-peer-id", other.HexId), ("remote-peer-name", other.Name),
             ("remote-server-version", version), ("needed-version", old.Needed), ("differs-in", old.Differences),
-            ("remedy", $"upgrade this member to {old.Needed} or later"));
+            ("remedy", old.Remedy));
     }
 }
