@@ -1,6 +1,8 @@
 using System.Text.Json;
 using Google.Protobuf;
 using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using Quorate.Http.Callers;
 using Quorate.Server.Api.Calls;
 using Quorate.Server.Api.Gateway;
 using Quorate.Server.Api.Services;
@@ -14,9 +16,12 @@ internal sealed class VirtualServices
 
     public VirtualServices(VirtualMember machine)
     {
-        var context = new ServiceContext(machine.Running, new ApiOptions());
+        var context = new ServiceContext(machine.Running, new ApiOptions { ClientCertAuth = true });
         _gateway = new JsonGateway(new GrpcServices(context), context, machine.Running.Options.Metrics);
     }
+
+    /// <summary>The user that the verified certificate of each call names; null for no certificate.</summary>
+    public string? CertifiedUser { get; init; }
 
     /// <summary>Calls a method. Returns the code and text of its error, or (0, "") if it succeeds.</summary>
     public async Task<(int Code, string Text)> CallAsync(string path, IMessage request,
@@ -50,6 +55,11 @@ internal sealed class VirtualServices
         http.Request.Body = new MemoryStream(System.Text.Encoding.UTF8.GetBytes(JsonFormatter.Default.Format(request)));
         using var answer = new MemoryStream();
         http.Response.Body = answer;
+        if (CertifiedUser is not null)
+        {
+            http.Features.Set<ITlsConnectionFeature>(new VerifiedCaller(tls: null, new(new(CertifiedUser, IsUri: false))));
+        }
+
         foreach ((string name, string value) in metadata)
         {
             http.Request.Headers["Grpc-Metadata-" + name] = value;

@@ -367,7 +367,7 @@ internal sealed class ServiceContext(Member member, ApiOptions options)
     /// revision at which its caller was identified, and every member refuses it without any effect if that revision is outdated
     /// (spec 03 §6.5). So repeating it cannot apply it twice. The new entry gets the current auth revision only if the caller has
     /// lost no right and no token up to that revision. A revocation that comes later makes the new entry outdated in turn, so no
-    /// write slips past a revocation.
+    /// write slips past a revocation. An entry without a user is repeated too, if authentication was enabled before it.
     /// </summary>
     private async ValueTask<T> FinishProposalAsync<T>(InternalRaftRequest request, AuthInfo? caller, long start,
         ValueTask<object> outcome, ClientCall? call, CancellationToken cancellation)
@@ -383,11 +383,24 @@ internal sealed class ServiceContext(Member member, ApiOptions options)
             {
                 outcome = BeginProposal(request, renewed, call, cancellation);
             }
+            catch (EtcdException error) when (error.Kind == EtcdErrorKind.UserNameEmpty && proposals == 1 && caller is null
+                && call is not null)
+            {
+                outcome = IdentifyAndProposeAsync(error, call);
+            }
             catch (Exception error)
             {
                 CountProposal(request, start, error);
                 throw;
             }
+        }
+
+        // This member had not applied the entry that enabled authentication, and so ignored the call's certificate or token.
+        async ValueTask<object> IdentifyAndProposeAsync(EtcdException refusal, ClientCall client)
+        {
+            caller = await CallerAsync(client).ConfigureAwait(false) ?? throw refusal;
+            member.Auth.CheckCall(caller, request);
+            return await BeginProposal(request, caller, client, cancellation).ConfigureAwait(false);
         }
     }
 

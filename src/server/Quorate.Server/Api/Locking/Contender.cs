@@ -65,6 +65,12 @@ internal sealed class Contender
         {
             await GrantLeaseAsync(caller).ConfigureAwait(false);
             _entry = await EnterAsync(caller).ConfigureAwait(false);
+            if (caller is null && Member.Auth.IsEnabled)
+            {
+                // Authentication was enabled after the check, and the entry itself needs no permission for the rest of the queue.
+                await AuthorizeAsync().ConfigureAwait(false);
+            }
+
             long heldAt = await WaitAsync(_entry).ConfigureAwait(false);
             _call.CancellationToken.ThrowIfCancellationRequested();
             _table.Leave(Key, failed: null);
