@@ -27,6 +27,7 @@ internal sealed partial class AuthStore
     private Backend _backend;
     private AuthView _view;
     private volatile string[] _settingRoles;
+    private volatile string[] _rolesWithEmptyKey;
 
     public AuthStore(Backend backend, AuthOptions options, TimeProvider time)
     {
@@ -42,6 +43,7 @@ internal sealed partial class AuthStore
         };
         _view = Load();
         _settingRoles = SettingsAmong(_view.Roles.Keys);
+        _rolesWithEmptyKey = EmptyKeyGrants.RolesAmong(_view.Roles.Values);
         Bytes = AuthMemoryEstimate.Of(_view);
     }
 
@@ -70,6 +72,9 @@ internal sealed partial class AuthStore
     /// </summary>
     internal IReadOnlyList<string> SettingRoles => _settingRoles;
 
+    /// <inheritdoc cref="EmptyKeyGrants.RolesAmong"/>
+    internal IReadOnlyList<string> RolesWithEmptyKey => _rolesWithEmptyKey;
+
     internal long TokenBytes => _tokens is SimpleTokens tokens ? (long)tokens.Count * SimpleTokens.TokenSize : 0;
 
     /// <summary>Null with another type of tokens.</summary>
@@ -86,6 +91,7 @@ internal sealed partial class AuthStore
         _tokens.ForgetAll();
         AuthView loaded = Load();
         _settingRoles = SettingsAmong(loaded.Roles.Keys);
+        _rolesWithEmptyKey = EmptyKeyGrants.RolesAmong(loaded.Roles.Values);
         Set(loaded);
         Bytes = AuthMemoryEstimate.Of(_view);
     }
@@ -438,6 +444,9 @@ internal sealed partial class AuthStore
     {
         ulong revision = view.Revision + 1;
         _backend.Put(Buckets.Auth, s_revisionKey, MetaKeys.Encode(revision));
+
+        // No grant accepts an empty key, so only the roles that were loaded with one need a look.
+        _rolesWithEmptyKey = EmptyKeyGrants.RolesAmong(_rolesWithEmptyKey.Select(view.Roles.GetValueOrDefault).OfType<Role>());
 
         // Create a new object: a copy made by "with" would keep the permissions cached for the old data.
         Set(new AuthView(view.IsEnabled, revision, view.Users, view.Roles) { DisabledAt = view.DisabledAt });

@@ -84,7 +84,9 @@ internal sealed class EmptyRangeAccessRule
     private static bool IsShorter(Node node, Node other) => node.Start.AsSpan().SequenceEqual(other.Start)
         && node.Below is not null && (other.Below is null || IsBelow(node.Below, other.Below));
 
-    private static bool IsBelow(byte[] key, byte[] other) => ByteOrder.Instance.Compare(key, other) < 0;
+    /// <summary>An empty key sorts last. Its permission allows nothing, but still shapes the tree.</summary>
+    private static bool IsBelow(byte[] key, byte[] other) =>
+        key.Length > 0 && (other.Length == 0 || ByteOrder.Instance.Compare(key, other) < 0);
 
     private sealed record Node(byte[] Start, byte[]? Below)
     {

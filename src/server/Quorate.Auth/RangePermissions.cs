@@ -105,10 +105,12 @@ internal sealed class RangePermissions
         return below is null || key.AsSpan().SequenceCompareTo(below) < 0;
     }
 
+    /// <summary>Merges ranges. It leaves out those with an empty key (see <see cref="EmptyKeyGrants"/>).</summary>
     private static List<(byte[] Start, byte[]? Below)> Join(IEnumerable<(byte[] Start, byte[]? Below)> ranges)
     {
         var joined = new List<(byte[] Start, byte[]? Below)>();
-        foreach ((byte[] start, byte[]? below) in ranges.OrderBy(range => range.Start, Mvcc.Backing.ByteOrder.Instance))
+        foreach ((byte[] start, byte[]? below) in ranges
+            .Where(range => range.Start.Length > 0).OrderBy(range => range.Start, Mvcc.Backing.ByteOrder.Instance))
         {
             if (joined.Count > 0 && (joined[^1].Below is null || start.AsSpan().SequenceCompareTo(joined[^1].Below) <= 0))
             {

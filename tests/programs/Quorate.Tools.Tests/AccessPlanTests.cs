@@ -20,6 +20,20 @@ public sealed class AccessPlanTests
     public void A_bridge_is_used_only_where_no_order_is_safe(int bridges, string before, string after) =>
         Assert.Equal(bridges, new AccessPlan(StateOf(before), StateOf(after)).Bridges);
 
+    /// <summary>Had it counted, the bridges of this exchange of roles would have granted all keys.</summary>
+    [Fact]
+    public void A_stored_permission_with_an_empty_key_is_not_carried_by_a_bridge()
+    {
+        AccessState now = StateOf("a=rw:x; b=rw:y; u>a; v>b"), target = StateOf("a=rw:y; b=rw:x; u>b; v>a");
+        foreach (Dictionary<KeyRange, Rights> role in now.Roles.Values.Concat(target.Roles.Values))
+        {
+            role[KeyRange.Between("", "\0")] = Rights.ReadWrite;
+        }
+
+        Assert.Equal(["x", "y"], new AccessPlan(now, target).Steps.OfType<AccessChange.Permission>()
+            .Select(step => $"{step.Range.First}").Distinct().Order());
+    }
+
     [Fact]
     public void A_long_chain_of_changes_that_wait_for_each_other_is_bridged()
     {

@@ -22,6 +22,19 @@ public sealed class RangePermissionsTests
         Assert.False(permissions.MayRead(Range("a", "b")));
     }
 
+    [Theory]
+    [InlineData("")]
+    [InlineData("\0")]
+    [InlineData("z")]
+    public void A_stored_permission_with_an_empty_key_allows_nothing(string end)
+    {
+        var permissions = Of(Grant(Both, "", end), Grant(Both, "c", "e"));
+        Assert.All([Range("\0"), Range("a"), Range("a", "d"), Range("b", "a"), Range("\0", "\0")],
+            range => Assert.False(permissions.MayRead(range) || permissions.MayWrite(range)));
+        Assert.True(permissions.MayRead(Range("c", "e")) && permissions.MayWrite(Range("d", "a")));
+        Assert.Equal("c"u8.ToArray(), Assert.Single(permissions.Merged.ReadableParts(Range("\0", "\0"))).Start);
+    }
+
     [Fact]
     public void Read_and_write_permissions_are_independent()
     {

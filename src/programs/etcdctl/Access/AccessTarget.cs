@@ -61,9 +61,10 @@ internal static class AccessTarget
         {
             Rights rights = file.State.Roles[role][range];
             if (now.Roles.GetValueOrDefault(role)?.GetValueOrDefault(range) != rights
-                && (range.Key.IsEmpty || new RightSet([new(range, rights)]).IsEmpty))
+                && new RightSet([new(range, rights)]).IsEmpty)
             {
-                throw AccessFile.Mistake(line, range.Key.IsEmpty ? "the key is empty; for all keys, give an empty \"prefix\""
+                throw AccessFile.Mistake(line, range.Key.IsEmpty
+                    ? "the key is empty, so this permission allows nothing; delete it, or for all keys, give an empty \"prefix\""
                     : "\"end\" must sort after \"key\"");
             }
         }

@@ -74,11 +74,16 @@ internal sealed class RightSet
 
     private static IEnumerable<(string Start, string End)> IntervalsOf(KeyRange range, Rights rights)
     {
-        // Old releases of etcd have stored permissions with an empty key, but the smallest key is a zero byte.
-        string key = Sortable(range.Key), start = Max(key, "\0");
+        // Old releases of etcd have stored permissions with an empty key, which allow nothing (spec 03 §6.6).
+        if (range.Key.IsEmpty)
+        {
+            yield break;
+        }
+
+        string start = Sortable(range.Key);
         string end = range.End.Span switch
         {
-            [] => key + '\0',
+            [] => start + '\0',
             [0] => OpenEnd,
             _ => Sortable(range.End),
         };

@@ -1,3 +1,4 @@
+using Quorate.Auth;
 using Quorate.Backup.Offline;
 using Quorate.CommandLine;
 using Quorate.Replication.Lifecycle;
@@ -46,6 +47,11 @@ internal static class CheckCommand
             string name = member.IsStarted ? member.Name : "(not started)";
             string role = member.IsLearner ? " learner" : "";
             Console.Out.WriteLine($"  {member.HexId} {name} {string.Join(',', member.PeerUrls)}{role}");
+        }
+
+        if (report.RolesWithEmptyKey.Count > 0)
+        {
+            Console.Out.WriteLine($"{EmptyKeyGrants.Describe(report.RolesWithEmptyKey)}.");
         }
 
         string[] obstacles = [.. TargetVersionCheck.FindObstacles(report, current, target)];

@@ -22,6 +22,9 @@ internal sealed class ProposalAdmissionCheck(MemberContext local, ReplicatedStat
 
     private ClusterView Cluster => stores.Cluster.View;
 
+    /// <summary>Whether some member may allow a request that this one denies. See also <see cref="EmptyKeyGrants"/>.</summary>
+    private bool MayJudgeRightsDifferently => HasOldMembers(Cluster) || stores.Auth.RolesWithEmptyKey.Count > 0;
+
     /// <summary>
     /// Returns the error for a request that members might apply differently, or that fails a check of limits or permissions; null
     /// if it may be proposed. This member's state may be outdated, so before it refuses a request it applies everything committed
@@ -80,7 +83,7 @@ internal sealed class ProposalAdmissionCheck(MemberContext local, ReplicatedStat
     public bool MustCheck(InternalRaftRequest request) => MayLackSpace(local.Options, stores.Alarms.All, request)
         || MemoryQuota.AddsToAccounts(request)
         || (request.Txn is { } txn ? stores.Auth.IsEnabled || MustCheck(Cluster, txn)
-            : stores.Auth.IsEnabled && HasOldMembers(Cluster));
+            : stores.Auth.IsEnabled && MayJudgeRightsDifferently);
 
     private static bool MayLackSpace(MemberOptions options, IReadOnlyList<AlarmMember> alarms, InternalRaftRequest request) =>
         request is not { DeleteRange: null, Txn: null, LeaseRevoke: null }
@@ -161,7 +164,7 @@ internal sealed class ProposalAdmissionCheck(MemberContext local, ReplicatedStat
             // Check the permissions before the limits. Otherwise the error of a limit would tell a user something about keys that
             // the user may not read.
             bool hasLimits = request.Txn is not null && HasLimits(request.Txn);
-            if (hasLimits || HasOldMembers(Cluster) || MayLackSpace(local.Options, stores.Alarms.All, request))
+            if (hasLimits || MayJudgeRightsDifferently || MayLackSpace(local.Options, stores.Alarms.All, request))
             {
                 stores.Auth.CheckApplied(request,
                     lease => stores.Auth.View.KeysToCheck(request.Header?.Username, stores.Leases, lease, writes: true));

@@ -1,3 +1,4 @@
+using Quorate.Auth;
 using Quorate.Mvcc.Backing;
 using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
@@ -36,6 +37,7 @@ internal sealed record DirectoryReport
         Memberships = PossibleMemberships.Replay(Stored.Cluster, Entries, DatabaseIndex, State.Commit);
         Cluster = Stored.Cluster.View;
         LastKnown = Cluster.Members.GetValueOrDefault(MemberId) ?? FindFormer(before.Snapshot) ?? Member;
+        RolesWithEmptyKey = EmptyKeyGrants.RolesIn(backend);
         using BoltReadTransaction transaction = backend.BeginCopy();
         Revision = StateDigest.CurrentRevision(backend, transaction);
     }
@@ -62,6 +64,9 @@ internal sealed record DirectoryReport
 
     /// <summary>The revision of the store at <see cref="DatabaseIndex"/>.</summary>
     public long Revision { get; }
+
+    /// <inheritdoc cref="EmptyKeyGrants.RolesAmong"/>
+    public IReadOnlyList<string> RolesWithEmptyKey { get; }
 
     /// <summary>
     /// Why a recovery cannot continue the log, for example because it is damaged or its snapshot file is lost; null if
