@@ -378,7 +378,7 @@ public sealed class OutputTests : IAsyncLifetime
 
     [Fact]
     public async Task The_own_release_follows_the_two_lines_of_etcd() => Assert.Matches(
-        $@"^etcdctl version: 3\.7\.1\nAPI version: 3\.7\nQuorate Version: {GetType().Assembly.GetName().Version!.ToString(3)}",
+        $@"^etcdctl version: 3\.7\.5\nAPI version: 3\.7\nQuorate Version: {GetType().Assembly.GetName().Version!.ToString(3)}",
         (await RunAsync("version")).Output);
 
     [Theory]
