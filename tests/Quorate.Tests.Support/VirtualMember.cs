@@ -333,7 +333,7 @@ internal sealed class VirtualMember(VirtualCluster cluster, string name, int num
         });
     }
 
-    public async Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation)
+    public async Task PromoteAsync(ClusterMember leader, ulong id, ForwardedCaller? caller, CancellationToken cancellation)
     {
         VirtualMember peer = cluster.Find(leader.Id);
         await (peer.PromotionRefusal is { } refusal ? throw refusal : peer.Running.PromoteLocalAsync(id, cancellation))

@@ -86,9 +86,7 @@ public partial class EtcdClient
         {
             try
             {
-                await CallAsync((calls, options) => new Cluster.ClusterClient(calls)
-                    .MemberPromoteAsync(new MemberPromoteRequest { ID = id }, options), isRead: false, cancellation)
-                    .ConfigureAwait(false);
+                await LearnerPromotion.RequestAsync(this, id, cancellation).ConfigureAwait(false);
                 return;
             }
             catch (EtcdException error) when (waitsForCatchUp && error.Kind == EtcdErrorKind.LearnerNotReady)

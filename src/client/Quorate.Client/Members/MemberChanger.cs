@@ -111,6 +111,12 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
             await action().ConfigureAwait(false);
             return true;
         }
+        catch (EtcdException error) when (error is { Kind: EtcdErrorKind.NotLeader, Advice: { } advice })
+        {
+            // Only the leader accepts this login, and it did not respond to this client.
+            Wait(advice);
+            return false;
+        }
         catch (EtcdException error) when (IsOutdated(error))
         {
             return false;

@@ -177,8 +177,7 @@ internal static class MemberCommands
         {
             id = await (member?.FindLearnerAsync(client, waits: context.Flags.Get(MemberChangeRunner.Wait) > TimeSpan.Zero)
                 ?? MemberArgument.FindNamedLearnerAsync(client, name)).ConfigureAwait(false);
-            return await client.CallAsync((calls, options) => new Cluster.ClusterClient(calls)
-                .MemberPromoteAsync(new MemberPromoteRequest { ID = id }, options), isRead: false).ConfigureAwait(false);
+            return await LearnerPromotion.RequestAsync(client, id, CancellationToken.None).ConfigureAwait(false);
         }).ConfigureAwait(false);
         Print(context, response, response.Header, response.Members,
             $"Member {Id(id)} promoted in cluster {Id(response.Header.ClusterId)}");

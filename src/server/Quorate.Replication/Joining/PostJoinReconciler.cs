@@ -90,7 +90,9 @@ internal sealed class PostJoinReconciler(JoinSettings settings, Member member, I
             return false;
         }
 
-        await ClusterFinder.ChangeAsync(network.PromoteAsync(listing.Endpoint, member.Id, member.Ending),
+        // Prefer the leader, because not every leader accepts a login that a follower passes on (spec 04 §4.4).
+        MemberListing called = listing.Responders.FirstOrDefault(each => each.MemberId == member.LeaderId) ?? listing;
+        await ClusterFinder.ChangeAsync(network.PromoteAsync(called.Endpoint, member.Id, member.Ending),
             "waiting for the cluster to promote this member").ConfigureAwait(false);
         return false;
     }

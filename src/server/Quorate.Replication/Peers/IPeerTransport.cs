@@ -120,7 +120,7 @@ internal interface IPeerTransport
     /// <summary>
     /// Asks the leader to promote a learner (spec 04 §4.4). Throws the leader's error as an <see cref="EtcdException"/>.
     /// </summary>
-    Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation);
+    Task PromoteAsync(ClusterMember leader, ulong id, ForwardedCaller? caller, CancellationToken cancellation);
 
     /// <summary>
     /// Requests a member's hash of the key history at a revision; null if it does not answer or lacks that revision.

@@ -1,12 +1,14 @@
+using Quorate.Auth;
 using Quorate.Protocol;
 using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 
 namespace Quorate.Replication.Requests;
 
 /// <summary>Adds, removes, updates and promotes members at an operator's request (spec 03 §3).</summary>
-internal sealed class MembershipRequests(MemberContext local, Proposer proposer, ReadBarrier reads)
+internal sealed class MembershipRequests(MemberContext local, Proposer proposer, ReadBarrier reads, AuthStore auth)
 {
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;
@@ -88,13 +90,13 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
             ConfChangeType.UpdateNode, id, new ClusterMember(id, peerUrls, "", [], asLearner).ToJson(), cancellation);
     }
 
-    public async Task PromoteAsync(ulong id, string? token, CancellationToken cancellation)
+    public async Task PromoteAsync(ulong id, ForwardedCaller? caller, CancellationToken cancellation)
     {
         long started = _time.GetTimestamp();
         bool wasVoter = IsVoter(), mayHaveSucceeded = false;
         try
         {
-            while (!await TryPromoteAsync(id, token, started, cancellation).ConfigureAwait(false))
+            while (!await TryPromoteAsync(id, caller, started, cancellation).ConfigureAwait(false))
             {
                 mayHaveSucceeded = !wasVoter;
             }
@@ -119,7 +121,7 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
     }
 
     /// <summary>Asks the leader for a promotion. Returns false if no answer came and there is time to ask again.</summary>
-    private async Task<bool> TryPromoteAsync(ulong id, string? token, long started, CancellationToken cancellation)
+    private async Task<bool> TryPromoteAsync(ulong id, ForwardedCaller? caller, long started, CancellationToken cancellation)
     {
         if (await _leader.WaitForLeaderAsync(started, cancellation).ConfigureAwait(false) is not { } leader)
         {
@@ -141,7 +143,7 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
                 throw refusal;
             }
 
-            await local.Transport.PromoteAsync(leader, id, token, either.Token).ConfigureAwait(false);
+            await local.Transport.PromoteAsync(leader, id, caller, either.Token).ConfigureAwait(false);
             return true;
         }
         catch (OperationCanceledException) when (nextLeader.IsCancellationRequested && !cancellation.IsCancellationRequested)
@@ -157,6 +159,16 @@ internal sealed class MembershipRequests(MemberContext local, Proposer proposer,
         catch (EtcdException error) when (error.Kind == EtcdErrorKind.TimedOut
             && _time.GetElapsedTime(started) < _options.RequestTimeout)
         {
+            if (error is UnexplainedFailureException && auth.IsEnabled)
+            {
+                // If that member still leads after a read, it has not failed, but has refused the caller.
+                await reads.WaitAsync(cancellation).ConfigureAwait(false);
+                if (!nextLeader.IsCancellationRequested)
+                {
+                    throw PromotionCheck.ReferTo(leader);
+                }
+            }
+
             // The leader could not be reached. There may be a new one soon.
             await _leader.PauseAsync(nextLeader, cancellation).ConfigureAwait(false);
             return false;

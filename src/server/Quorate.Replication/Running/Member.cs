@@ -310,9 +310,9 @@ internal sealed class Member : IPeerHandler, IAsyncDisposable
     public Task UpdateMemberAsync(ulong id, IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
         _parts.MembershipRequests.UpdateAsync(id, peerUrls, cancellation);
 
-    /// <summary>Promotes a learner to a voter. A follower forwards the request to the leader, with the caller's token.</summary>
-    public Task PromoteMemberAsync(ulong id, string? token, CancellationToken cancellation) =>
-        _parts.MembershipRequests.PromoteAsync(id, token, cancellation);
+    /// <summary>Promotes a learner to a voter. A follower forwards the request to the leader, with its caller.</summary>
+    public Task PromoteMemberAsync(ulong id, ForwardedCaller? caller, CancellationToken cancellation) =>
+        _parts.MembershipRequests.PromoteAsync(id, caller, cancellation);
 
     /// <summary>Promotes a learner on the leader, if the learner has caught up (spec 03 §3.5).</summary>
     public Task PromoteLocalAsync(ulong id, CancellationToken cancellation) =>

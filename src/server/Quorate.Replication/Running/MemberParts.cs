@@ -1,3 +1,4 @@
+using Quorate.Auth;
 using Quorate.Fairness;
 using Quorate.Raft;
 using Quorate.Replication.Applying;
@@ -55,7 +56,7 @@ internal sealed class MemberParts
         LostDataCheck = new LostDataCheck(local, start, applier);
         Removal = new RemovalCheck(local);
         NoSpaceAlarm = new NoSpaceAlarm(local, applier, Proposer);
-        MembershipRequests = new MembershipRequests(local, Proposer, Reads);
+        MembershipRequests = new MembershipRequests(local, Proposer, Reads, stores.Auth);
         Leadership = new LeadershipTransfer(local);
         LoopCallbacks = new LoopCallbacks(local, TickTasks, LostDataCheck, Removal, NoSpaceAlarm,
             new MemoryAlarm(local, applier, Proposer, Leadership.HandOverAsync));
@@ -77,11 +78,16 @@ internal sealed class MemberParts
         local.Disk.Filled += NoSpaceAlarm.CheckDisk;
         TickTasks.Ticked += new HandoverCompletion(local, seats, DrainHandler).Tick;
         stores.Cluster.Changed += Peers.Update;
+        stores.Auth.Changed += ReportEmptyKeys;
+        ReportEmptyKeys();
         stores.Backend.Damaged += error => local.Lifetime.Fail("database", error);
         foreach (Worker worker in Workers.All)
         {
             worker.Failed = (failed, error) => local.Lifetime.Fail(failed.Name, error);
         }
+
+        void ReportEmptyKeys() => local.Findings.Report("empty-keys", stores.Auth.RolesWithEmptyKey is { Count: > 0 } roles
+            ? [new Concern(ConcernKind.Other, 0, EmptyKeyGrants.Describe(roles))] : []);
     }
 
     public MemberContext Local { get; }

@@ -81,10 +81,8 @@ internal sealed class ClusterRequestHandler(Member member, IPeerHandler handler,
 
         try
         {
-            string? token = context.Request.Headers.Authorization.FirstOrDefault();
-            await member.CatchUpWithLoginAsync(token, context.RequestAborted);
-            member.Auth.CheckAdmin(member.Auth.IsEnabled && token is not null ? member.Auth.Resolve(token) : null);
-            await member.PromoteMemberAsync(learner, token, context.RequestAborted);
+            ForwardedCaller caller = await ForwardedCallerCheck.AdmitAsync(member, context);
+            await member.PromoteMemberAsync(learner, caller, context.RequestAborted);
             await WriteJsonAsync(context, MembersJson(member.Cluster.Sorted));
         }
         catch (EtcdException error)
@@ -100,6 +98,9 @@ internal sealed class ClusterRequestHandler(Member member, IPeerHandler handler,
                 EtcdErrorKind.MemberNotFound => ErrorAsync(context, 404, "membership: ID not found"),
                 EtcdErrorKind.MemberNotLearner => ErrorAsync(context, 412, "membership: can only promote a learner member"),
                 EtcdErrorKind.LearnerNotReady => ErrorAsync(context, 412, error.Message),
+
+                // With 500, a follower would take this passing failure for a refusal of its caller.
+                _ when error.IsTransient && error.Advice is null => ErrorAsync(context, 408, error.Message),
                 _ => InternalErrorAsync(context),
             });
         }

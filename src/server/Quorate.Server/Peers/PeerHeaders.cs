@@ -54,6 +54,9 @@ internal static class PeerHeaders
     /// </summary>
     public const string ProposalTerms = "X-Quorate-Proposal-Terms";
 
+    /// <summary>In a promotion without a token: the user that the sender has logged in, escaped as in a URL.</summary>
+    public const string User = "X-Quorate-User";
+
     /// <summary>Why a promotion was refused: gRPC code, text and advice, each escaped as in a URL, separated by spaces.</summary>
     public const string Refusal = "X-Quorate-Refusal";
 

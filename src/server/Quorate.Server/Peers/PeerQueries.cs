@@ -92,9 +92,18 @@ internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
         }, failure => throw failure, cancellation);
     }
 
-    public Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation)
+    public Task PromoteAsync(ClusterMember leader, ulong id, ForwardedCaller? caller, ulong clusterId, Lineage? lineage,
+        CancellationToken cancellation)
     {
-        var query = new Query(HttpMethod.Post, $"/members/promote/{id}", s_commitLimit) { Headers = [("Authorization", token)] };
+        var query = new Query(HttpMethod.Post, $"/members/promote/{id}", s_commitLimit)
+        {
+            Headers =
+            [
+                ("Authorization", caller?.Token),
+                (PeerHeaders.User, caller?.User is { } user ? Uri.EscapeDataString(user) : null),
+                (PeerHeaders.ClusterId, clusterId.ToString("x")), (PeerHeaders.Lineage, lineage?.ToString()),
+            ],
+        };
         return AskAsync(leader.PeerUrls, query, (response, body) => response.StatusCode switch
         {
             _ when ReadRefusal(response) is { } refusal => throw refusal,
@@ -102,6 +111,7 @@ internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
             HttpStatusCode.PreconditionFailed when body.AsSpan().IndexOf("in sync with leader"u8) >= 0 =>
                 throw EtcdErrors.LearnerNotReady,
             HttpStatusCode.PreconditionFailed => throw EtcdErrors.MemberNotLearner,
+            HttpStatusCode.InternalServerError => throw new UnexplainedFailureException(),
             _ => response.EnsureSuccessStatusCode().StatusCode,
         }, _ => throw EtcdErrors.TimedOut, cancellation);
     }

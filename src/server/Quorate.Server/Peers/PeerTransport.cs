@@ -162,8 +162,8 @@ internal sealed partial class PeerTransport : IPeerTransport
     public Task<byte[]?> PostLeaseAsync(ClusterMember leader, string path, byte[] body, CancellationToken cancellation) =>
         _queries.PostLeaseAsync(leader, path, body, cancellation);
 
-    public Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation) =>
-        _queries.PromoteAsync(leader, id, token, cancellation);
+    public Task PromoteAsync(ClusterMember leader, ulong id, ForwardedCaller? caller, CancellationToken cancellation) =>
+        _queries.PromoteAsync(leader, id, caller, Identity.ClusterId, _handler?.Lineage, cancellation);
 
     public Task<KeyHash?> GetHashAsync(ClusterMember member, long revision, CancellationToken cancellation) =>
         _queries.GetHashAsync(member, Identity.ClusterId, _handler?.Lineage, revision, cancellation);

@@ -173,7 +173,7 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
             ChangeAsync("add", Reach(endpoint).AddMemberAsync(peerUrls, isLearner: true, cancellation));
 
         public Task PromoteAsync(JoinEndpoint endpoint, ulong id, CancellationToken cancellation) =>
-            ChangeAsync("promote", Reach(endpoint).PromoteMemberAsync(id, token: null, cancellation));
+            ChangeAsync("promote", Reach(endpoint).PromoteMemberAsync(id, caller: null, cancellation));
 
         public Task UpdateAsync(JoinEndpoint endpoint, ulong id, IReadOnlyList<string> peerUrls,
             CancellationToken cancellation) =>

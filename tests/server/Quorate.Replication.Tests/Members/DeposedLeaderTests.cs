@@ -79,7 +79,7 @@ public sealed class DeposedLeaderTests
     {
         _old.MayRun = _ => false;
         Task[] promotions = [.. _cluster.Machines.Where(machine => machine != _old)
-            .Select(follower => follower.Running.PromoteMemberAsync(id: 99, token: null, CancellationToken.None))];
+            .Select(follower => follower.Running.PromoteMemberAsync(id: 99, caller: null, CancellationToken.None))];
 
         Depose();
         _cluster.Settle();

@@ -94,7 +94,7 @@ public sealed class LearnerTests
     {
         VirtualMember learner = Start();
 
-        _cluster.Wait(learner.Running.PromoteMemberAsync(learner.Running.Id, token: null, CancellationToken.None));
+        _cluster.Wait(learner.Running.PromoteMemberAsync(learner.Running.Id, caller: null, CancellationToken.None));
 
         _cluster.Until(() => !learner.Running.IsLearner);
     }

@@ -1,5 +1,7 @@
+using Quorate.Protocol;
 using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Peers;
 
 namespace Quorate.Replication.Tests.Members;
 
@@ -37,7 +39,7 @@ public sealed class PromotionTests
     {
         Start();
         _cluster.Leader.ResponseTime = TimeSpan.FromMinutes(1);
-        _learner.PromotionRefusal = Protocol.EtcdErrors.LearnerNotReady;
+        _learner.PromotionRefusal = EtcdErrors.LearnerNotReady;
         _other.MayRun = loop => loop != "applier";
         Task promotion = _other.Running.PromoteMemberAsync(_id, null, CancellationToken.None);
         _cluster.Until(() => !_learner.Running.IsLearner);
@@ -131,6 +133,41 @@ public sealed class PromotionTests
         Start(new Version(3, 7));
         UpdateUrlsAsOldEtcd();
         Promote();
+        Assert.False(_cluster.Leader.Running.Cluster.Members[_id].IsLearner);
+    }
+
+    [Fact]
+    public void A_follower_refers_to_a_leader_that_refuses_its_caller_instead_of_asking_again()
+    {
+        Start();
+        InternalRaftRequest[] changes =
+        [
+            new() { AuthUserAdd = new() { Name = "root", HashedPassword = "aGFzaA==" } },
+            new() { AuthUserGrantRole = new() { User = "root", Role = "root" } }, new() { AuthEnable = new() },
+        ];
+        Array.ForEach(changes, change => _cluster.Wait(_other.Running.ProposeAsync(change, default).AsTask()));
+        _cluster.Leader.PromotionRefusal = new UnexplainedFailureException();
+
+        Task promotion = _other.Running.PromoteMemberAsync(_id, new(Token: null, "root"), CancellationToken.None);
+        _cluster.Settle();
+
+        Assert.True(promotion.IsCompleted);
+        EtcdException refusal = Assert.Throws<EtcdException>(() => _cluster.Wait(promotion));
+        Assert.Equal(EtcdErrorKind.NotLeader, refusal.Kind);
+        Assert.EndsWith(_cluster.Leader.ClientUrl, refusal.Advice);
+    }
+
+    [Fact]
+    public void Without_authentication_a_follower_asks_again_after_a_failure_that_the_leader_does_not_explain()
+    {
+        Start();
+        _cluster.Leader.PromotionRefusal = new UnexplainedFailureException();
+        Task promotion = _other.Running.PromoteMemberAsync(_id, null, CancellationToken.None);
+        _cluster.RunFor(TimeSpan.FromSeconds(1));
+        _cluster.Leader.PromotionRefusal = null;
+
+        _cluster.Wait(promotion);
+
         Assert.False(_cluster.Leader.Running.Cluster.Members[_id].IsLearner);
     }
 

@@ -309,12 +309,12 @@ internal sealed class SimulatedTransport(ClusterOfMachines cluster, Machine mach
         }
     }
 
-    public async Task PromoteAsync(ClusterMember leader, ulong id, string? token, CancellationToken cancellation)
+    public async Task PromoteAsync(ClusterMember leader, ulong id, ForwardedCaller? caller, CancellationToken cancellation)
     {
         try
         {
             Member other = await ReachAsync(leader.Id, cancellation);
-            await other.PromoteMemberAsync(id, token, cancellation);
+            await other.PromoteMemberAsync(id, caller, cancellation);
         }
         catch (IOException) when (machine.UsesJoin)
         {

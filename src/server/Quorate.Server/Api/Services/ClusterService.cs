@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Auth;
 using Quorate.Http.Callers;
 using Quorate.Protocol;
 using Quorate.Protocol.Transport;
@@ -67,7 +68,9 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
 
     public override async Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, ServerCallContext context)
     {
-        await services.Member.PromoteMemberAsync(request.ID, CallMetadata.TokenOf(context), context.CancellationToken)
+        string? token = CallMetadata.TokenOf(context);
+        AuthInfo? certified = token is null ? await services.CallerAsync(context).ConfigureAwait(false) : null;
+        await services.Member.PromoteMemberAsync(request.ID, new(token, certified?.Username), context.CancellationToken)
             .ConfigureAwait(false);
         var response = new MemberPromoteResponse { Header = services.Header(0) };
         response.Members.AddRange(All());
