@@ -132,7 +132,7 @@ internal sealed class TlsFiles
             ServerName = ServerName,
             AlternativeName = Issued is null ? "" : Identity.AnyMember,
             Protocols = Protocols,
-            Check = GetNameValidationError,
+            Check = TrustsAnyServer ? null : GetNameValidationError,
             Checked = @checked,
             Refused = refused,
             Register = Issued is null || Callers is null ? null : Callers.AddDialed,

@@ -142,8 +142,8 @@ public sealed class AccessRestrictionTests : IDisposable
     [InlineData("--client-cert-auth --auto-tls --cert-file=a", true, true)]
     [InlineData("--client-cert-auth --client-cert-allowed-hostname=a", false, true)]
     [InlineData("--peer-client-cert-auth --peer-cert-allowed-cn=a", false, true)]
-    [InlineData("--client-cert-auth --auto-tls", false, true)]
-    [InlineData("--peer-client-cert-auth --peer-auto-tls", false, true)]
+    [InlineData("--client-cert-auth --auto-tls --client-crl-file=a", false, true)]
+    [InlineData("--peer-client-cert-auth --peer-auto-tls --peer-client-cert-file=a", false, true)]
     [InlineData("--client-cert-auth --listen-client-urls=http://127.0.0.1:1", false, false)]
     [InlineData("--client-cert-auth --trusted-ca-file=a", false, false)]
     [InlineData("--client-cert-auth --external-ca-file=a", false, false)]
@@ -157,6 +157,25 @@ public sealed class AccessRestrictionTests : IDisposable
 
         Assert.Equal(stops, Record.Exception(() => MissingCaCheck.CheckNewMember(options)) is OptionsException);
         Assert.Equal(isConcern, MissingCaCheck.FindConcerns(options, 1).Any(each => each.Text.Contains("system's store")));
+    }
+
+    [Theory]
+    [InlineData("--auto-tls --client-cert-auth", "client port, because it ignores --client-cert-auth beside")]
+    [InlineData("--peer-auto-tls --peer-client-cert-auth", "peer port, because it ignores --peer-client-cert-auth beside")]
+    [InlineData("--peer-auto-tls --peer-trusted-ca-file=a --peer-crl-file=b", "--peer-trusted-ca-file and --peer-crl-file")]
+    [InlineData("--auto-tls --peer-auto-tls", null)]
+    [InlineData("--auto-tls --client-cert-auth --trusted-ca-file=a", null)]
+    [InlineData("--auto-tls --client-cert-auth --external-ca-file=a", null)]
+    [InlineData("--peer-auto-tls --peer-cert-file=a --peer-trusted-ca-file=a", null)]
+    [InlineData("--peer-auto-tls --peer-client-cert-file=a --peer-trusted-ca-file=a", null)]
+    public void A_port_that_ignores_its_checks_beside_a_generated_certificate_is_unprotected(string flags, string? text)
+    {
+        EtcdOptions options = EtcdOptions.FromCommandLine(
+            ["--listen-client-urls=https://0.0.0.0:1", "--listen-peer-urls=https://0.0.0.0:2", .. flags.Split(' ')],
+            new Dictionary<string, string>());
+
+        Assert.Equal(text is null ? [] : [true], MissingCaCheck.FindConcerns(options, 1)
+            .Select(each => each.Kind == ConcernKind.Unprotected && each.Text.Contains(text!)));
     }
 
     [Theory]

@@ -12,8 +12,8 @@ internal sealed record AccessRestriction(FlagDefinition Flag, Func<ServerFlags, 
     public static IReadOnlyList<AccessRestriction> All { get; } =
     [
         Of(tls => tls.Secret.File),
-        Of(tls => tls.ClientCertAuth, tls => tls.DemandsClientCertificate),
-        Of(tls => tls.PeerClientCertAuth, tls => tls.DemandsPeerCertificate),
+        Of(tls => tls.ClientCertAuth, tls => tls.AsksForClientCertificate),
+        Of(tls => tls.PeerClientCertAuth, tls => tls.AsksForPeerCertificate),
         Of(tls => tls.TrustedCaFile, tls => tls.Secret.IsUsed),
         Of(tls => tls.PeerTrustedCaFile, tls => tls.Secret.IsUsed),
         Of(tls => tls.ExternalCaFile),
@@ -66,6 +66,9 @@ internal sealed record AccessRestriction(FlagDefinition Flag, Func<ServerFlags, 
         return isWanted && !Holds(effective);
     }
 
+    /// <summary>Whether a flag is true, or has a text.</summary>
+    public static bool Has(Flag flag) => flag is Flag<bool> on ? on.Value : flag.Text.Length > 0;
+
     /// <summary>Reduces a key to its letters, without "file" at the end.</summary>
     private static string Stem(string key) => string.Concat(key.ToLowerInvariant().Where(char.IsLetter)) switch
     {
@@ -84,8 +87,6 @@ internal sealed record AccessRestriction(FlagDefinition Flag, Func<ServerFlags, 
         .Select(known => (Stem: known, Distance: EditDistance.Between(stem, known)))
         .Where(each => each.Distance <= (each.Stem.Length < 12 ? 1 : 2)).OrderBy(each => each.Distance)
         .Select(each => each.Stem).FirstOrDefault(stem);
-
-    private static bool Has(Flag flag) => flag is Flag<bool> on ? on.Value : flag.Text.Length > 0;
 
     private static AccessRestriction Of(Func<SecurityFlags, Flag> select, Func<SecurityFlags, bool>? isReplaced = null) =>
         new(select(Security).Definition, flags => Has(select(flags.Security)) || isReplaced?.Invoke(flags.Security) == true);

@@ -139,7 +139,29 @@ internal sealed class SecurityFlags(FlagReader flags)
 
     public bool MayHaveExternalCas => ExternalCaFile.Value.Length > 0 || Secret.IsUsed;
 
-    public bool DemandsClientCertificate => ClientCertAuth.Value || TrustedCaFile.Value.Length > 0 || MayHaveExternalCas;
+    public bool AsksForClientCertificate => ClientCertAuth.Value || TrustedCaFile.Value.Length > 0 || MayHaveExternalCas;
 
-    public bool DemandsPeerCertificate => PeerClientCertAuth.Value || PeerTrustedCaFile.Value.Length > 0 || Secret.IsUsed;
+    public bool AsksForPeerCertificate => PeerClientCertAuth.Value || PeerTrustedCaFile.Value.Length > 0 || Secret.IsUsed;
+
+    public bool DemandsClientCertificate => AsksForClientCertificate && !IgnoresClientChecks;
+
+    public bool DemandsPeerCertificate => AsksForPeerCertificate && !IgnoresPeerChecks;
+
+    /// <summary>The flags that make the peer port verify its callers.</summary>
+    public Flag[] PeerChecks => [PeerClientCertAuth, PeerTrustedCaFile, PeerCrlFile, PeerCertAllowedCn, PeerCertAllowedHostname];
+
+    /// <summary>
+    /// Whether the client port admits everybody, as etcd does with a generated certificate (spec 06 §10.6). Unlike in etcd, a
+    /// port keeps its demand if any setting says whose certificates count, because its clients can then meet it.
+    /// </summary>
+    public bool IgnoresClientChecks => AutoTls.Value && AreEmpty(CertFile, KeyFile, TrustedCaFile, ExternalCaFile, ClientCrlFile,
+        ClientCertAllowedCn, ClientCertAllowedHostname);
+
+    /// <summary>
+    /// Whether <see cref="PeerChecks"/> have no effect, as in etcd. Members that call each other with generated certificates
+    /// could pass none of them.
+    /// </summary>
+    public bool IgnoresPeerChecks => PeerAutoTls.Value && AreEmpty(PeerCertFile, PeerKeyFile, PeerClientCertFile);
+
+    private static bool AreEmpty(params Flag[] settings) => settings.All(flag => flag.Text.Length == 0);
 }

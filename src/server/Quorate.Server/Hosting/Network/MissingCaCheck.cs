@@ -7,7 +7,8 @@ namespace Quorate.Server.Hosting.Network;
 
 /// <summary>
 /// Finds ports whose settings suggest that they admit only the holders of certain certificates, but name no CA. If such a port
-/// demands certificates, it takes those of all the system's CAs, as in etcd, and anybody can buy one.
+/// demands certificates, it takes those of all the system's CAs, as in etcd, and anybody can buy one. It also finds ports that
+/// ignore such settings beside a generated certificate.
 /// </summary>
 internal static class MissingCaCheck
 {
@@ -29,7 +30,14 @@ internal static class MissingCaCheck
     {
         foreach (Port port in PortsOf(options))
         {
-            if (port.TrustsSystem)
+            if (port.Ignored.Length > 0 && port.HasTls)
+            {
+                yield return new Concern(ConcernKind.Unprotected, member, $"{options.Name} admits anybody at its {port.Callers} "
+                    + $"port, because it ignores {string.Join(" and ", port.Ignored.Select(flag => $"--{flag.Name}"))} beside a "
+                    + $"generated certificate, as etcd does. Give it certificate files and --{port.CaFile.Name}, or remove what "
+                    + "it ignores");
+            }
+            else if (port.TrustsSystem)
             {
                 yield return new Concern(ConcernKind.Unprotected, member, port.DescribeSystemTrust(options.Name));
             }
@@ -53,12 +61,14 @@ internal static class MissingCaCheck
                 HasCa = tls.TrustedCaFile.Value.Length > 0 || tls.MayHaveExternalCas,
                 HasAllowedNames = tls.ClientCertAllowedCn.Value.Count + tls.ClientCertAllowedHostname.Value.Count > 0,
                 IsGenerated = tls.AutoTls.Value && tls.CertFile.Value.Length == 0,
+                Ignored = tls.IgnoresClientChecks && tls.ClientCertAuth.Value ? [tls.ClientCertAuth] : [],
             },
             new("peer", tls.PeerClientCertAuth, tls.PeerTrustedCaFile, IgnoredAccessVariables.PeerCa, options.PeerListenUrls)
             {
                 HasCa = tls.PeerTrustedCaFile.Value.Length > 0 || tls.Secret.IsUsed,
                 HasAllowedNames = tls.PeerCertAllowedCn.Value.Count + tls.PeerCertAllowedHostname.Value.Count > 0,
                 IsGenerated = tls.PeerAutoTls.Value && tls.PeerCertFile.Value.Length == 0,
+                Ignored = tls.IgnoresPeerChecks ? Array.FindAll(tls.PeerChecks, AccessRestriction.Has) : [],
             },
         ];
     }
@@ -71,7 +81,11 @@ internal static class MissingCaCheck
 
         public bool IsGenerated { get; init; }
 
-        public bool TrustsSystem => Demand.Value && !HasCa && Urls.Any(url => url.IsTls);
+        public required Flag[] Ignored { get; init; }
+
+        public bool HasTls => Urls.Any(url => url.IsTls);
+
+        public bool TrustsSystem => Demand.Value && !HasCa && HasTls && Ignored.Length == 0;
 
         public string DescribeSystemTrust(string name) => $"{name} has --{Demand.Name} without a CA, so it accepts {Callers} "
             + $"certificates from every public CA. Name your CA in --{CaFile.Name}. If you do mean the system's store, name its "

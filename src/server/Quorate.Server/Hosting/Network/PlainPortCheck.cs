@@ -14,8 +14,8 @@ internal static class PlainPortCheck
     {
         (string Callers, bool Demands, IReadOnlyList<EtcdUrl> Urls)[] ports =
         [
-            ("client", options.Security.DemandsClientCertificate, options.ClientListenUrls),
-            ("peer", options.Security.DemandsPeerCertificate, options.PeerListenUrls),
+            ("client", options.Security.AsksForClientCertificate, options.ClientListenUrls),
+            ("peer", options.Security.AsksForPeerCertificate, options.PeerListenUrls),
         ];
         return ports
             .Where(port => port.Demands && !options.Security.Secret.IsUsed && !port.Urls.Any(url => url.IsTls)

@@ -202,7 +202,7 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
             TrustedCaFile = _flags.TrustedCaFile.Value,
             ExternalCas = _external,
             Callers = _external is null ? null : new CallerCertificateRegistry(s_callerMemory, TimeProvider.System),
-            ClientCertAuth = _flags.ClientCertAuth.Value,
+            ClientCertAuth = _flags.ClientCertAuth.Value && !_flags.IgnoresClientChecks,
             CrlFile = _flags.ClientCrlFile.Value,
             AllowedNames = _flags.ClientCertAllowedCn.Value,
             AllowedHostnames = _flags.ClientCertAllowedHostname.Value,
@@ -220,17 +220,18 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
         }
 
         bool isSelfSigned = files.Cert != _flags.PeerCertFile.Value;
+        SecurityFlags checks = _flags.IgnoresPeerChecks ? ServerFlags.Defaults.Security : _flags;
         return new TlsFiles
         {
             CertFile = files.Cert,
             KeyFile = files.Key,
             ClientCertFile = _flags.PeerClientCertFile.Value,
             ClientKeyFile = _flags.PeerClientKeyFile.Value,
-            TrustedCaFile = _flags.PeerTrustedCaFile.Value,
-            ClientCertAuth = _flags.PeerClientCertAuth.Value,
-            CrlFile = _flags.PeerCrlFile.Value,
-            AllowedNames = _flags.PeerCertAllowedCn.Value,
-            AllowedHostnames = _flags.PeerCertAllowedHostname.Value,
+            TrustedCaFile = checks.PeerTrustedCaFile.Value,
+            ClientCertAuth = checks.PeerClientCertAuth.Value,
+            CrlFile = checks.PeerCrlFile.Value,
+            AllowedNames = checks.PeerCertAllowedCn.Value,
+            AllowedHostnames = checks.PeerCertAllowedHostname.Value,
             CipherSuites = _flags.CipherSuites.Value,
             Protocols = Protocols,
             SkipsAddressCheck = _flags.PeerSkipClientSanVerification.Value,

@@ -242,7 +242,7 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
         SecurityFlags tls = options.Security;
         RequireDemand(tls.DemandsClientCertificate, tls.TrustedCaFile,
             tls.ClientCrlFile, tls.ClientCertAllowedCn, tls.ClientCertAllowedHostname);
-        RequireDemand(tls.DemandsPeerCertificate, tls.PeerTrustedCaFile,
+        RequireDemand(tls.DemandsPeerCertificate || tls.IgnoresPeerChecks, tls.PeerTrustedCaFile,
             tls.PeerCrlFile, tls.PeerCertAllowedCn, tls.PeerCertAllowedHostname);
         RequireTls(tls.ClientCrlFile, options.Member.ListenClientUrls, options.Member.ListenClientHttpUrls.Value);
         RequireTls(tls.PeerCrlFile, options.Member.ListenPeerUrls, []);

@@ -93,7 +93,7 @@ internal static class SettingWarnings
                 ("default-cost", auth.BcryptCost.Fallback), ("given-cost", auth.BcryptCost.Value));
         }
 
-        if (security.Cors.Value is ["*"] && !security.ClientCertAuth.Value)
+        if (security.Cors.Value is ["*"] && (!security.ClientCertAuth.Value || security.IgnoresClientChecks))
         {
             log.Warn("any page in a browser that reaches this member may write to it while authentication is disabled; "
                 + "replace --cors='*' by the origins that need it");
