@@ -46,6 +46,10 @@ public sealed class CallEndingTests : CallTestBase
 
         Assert.Equal([0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0], (await NextAsync(FrameType.GoAway)).Payload);
         Assert.EndsWith($"grpc-status=14 grpc-message={MemoryBudget.ShortageText}", await TrailersAsync(3));
+        byte[] ping = (await NextAsync(FrameType.Ping)).Payload;
+        await SendAsync(FrameType.Ping, 0, 0, new byte[8]);
+        await SendAsync(FrameType.Ping, FrameFlags.Acknowledge, 0, ping);
+        Assert.Equal(FrameType.Ping, (await NextAsync()).Type);
         Assert.Equal([0, 0, 0, 3, 0, 0, 0, 0], (await NextAsync(FrameType.GoAway)).Payload);
         finish.SetResult();
         Assert.Contains(StatusOk, await TrailersAsync(1));

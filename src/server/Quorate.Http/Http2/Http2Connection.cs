@@ -122,7 +122,7 @@ internal sealed class Http2Connection : IRunningCalls
         }
         catch (Http2Exception error)
         {
-            _goAway.Finish(error.Error, error.Message);
+            _goAway.Fail(error.Error, error.Message);
             isBroken = true;
         }
         catch (Exception error)
@@ -356,12 +356,15 @@ internal sealed class Http2Connection : IRunningCalls
         {
             if (frame.Has(FrameFlags.Acknowledge))
             {
-                _delivery.RecordAcknowledgement(BinaryPrimitives.ReadInt64BigEndian(frame.Payload));
-                return;
+                long payload = BinaryPrimitives.ReadInt64BigEndian(frame.Payload);
+                _delivery.RecordAcknowledgement(payload);
+                _goAway.RecordAcknowledgement(payload);
             }
-
-            _keepAlive.CountClientPing(hasOpenStreams: _streams.Open.Count > 0, _writer.HasRespondedSincePing);
-            _writer.WritePingAcknowledgement(frame.Payload);
+            else
+            {
+                _keepAlive.CountClientPing(hasOpenStreams: _streams.Open.Count > 0, _writer.HasRespondedSincePing);
+                _writer.WritePingAcknowledgement(frame.Payload);
+            }
         }
 
         _sender.Send();

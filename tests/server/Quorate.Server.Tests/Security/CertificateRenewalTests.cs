@@ -80,21 +80,6 @@ public sealed class CertificateRenewalTests : IAsyncDisposable
         Assert.True(await watch.MoveNext());
     }
 
-    /// <summary>
-    /// Runs a set-up with certificates that all expire at once, some seconds later. If a busy machine needs too long for that, it
-    /// is repeated with longer ones.
-    /// </summary>
-    private async Task<T> InTimeAsync<T>(Func<Func<string, GrpcChannel>, Task<T>> setUp)
-    {
-        for (int seconds = 4; ; seconds *= 2)
-        {
-            DateTime start = DateTime.UtcNow, end = start.AddSeconds(seconds);
-            Task<T> result = setUp(name => _member.Connect(_member.Company.Issue(name, $"CN={name}", end - DateTime.UtcNow)));
-            await Task.WhenAny(result);
-            if (DateTime.UtcNow < start.AddSeconds(seconds / 2) || seconds > 30)
-            {
-                return await result;
-            }
-        }
-    }
+    private Task<T> InTimeAsync<T>(Func<Func<string, GrpcChannel>, Task<T>> setUp) =>
+        _member.InTimeAsync((issue, _) => setUp(issue));
 }

@@ -96,8 +96,39 @@ internal sealed class ExternalCaMember : IAsyncDisposable
     public Task MakeAdministratorAsync(string user) =>
         Auth.UserGrantRoleAsync(new() { User = user, Role = "root" }).ResponseAsync;
 
-    public GrpcChannel Connect(ExternalIssuer.Files files) =>
-        Keep(GrpcChannel.ForAddress(Url, new GrpcChannelOptions { HttpHandler = HandlerOf(files), DisposeHttpClient = true }));
+    /// <param name="link">Wraps the decrypted stream of each connection.</param>
+    public GrpcChannel Connect(ExternalIssuer.Files files, Func<Stream, Stream>? link = null)
+    {
+        SocketsHttpHandler handler = HandlerOf(files);
+        handler.PlaintextStreamFilter = (context, _) => new(link?.Invoke(context.PlaintextStream) ?? context.PlaintextStream);
+        return Keep(GrpcChannel.ForAddress(Url, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true }));
+    }
+
+    /// <summary>
+    /// Runs a set-up with certificates that all expire at once, some seconds later. If a busy machine needs too long for that, it
+    /// is repeated with longer ones.
+    /// </summary>
+    /// <param name="setUp">Gets a function that connects with such a certificate for a name, and the expiry in UTC.</param>
+    public async Task<T> InTimeAsync<T>(Func<Func<string, GrpcChannel>, DateTime, Task<T>> setUp)
+    {
+        for (int seconds = 4; ; seconds *= 2)
+        {
+            DateTime start = DateTime.UtcNow, end = start.AddSeconds(seconds);
+            Task<T> result = setUp(name => Connect(Company.Issue(name, $"CN={name}", end - DateTime.UtcNow)), end);
+            await Task.WhenAny(result);
+            if (DateTime.UtcNow < start.AddSeconds(seconds / 2) || seconds > 30)
+            {
+                return await result;
+            }
+        }
+    }
+
+    public async Task StopAsync()
+    {
+        RunningServer? server = Server;
+        Server = null!;
+        await (server?.DisposeAsync() ?? default);
+    }
 
     /// <summary>Posts JSON, and returns the status and the body of the response.</summary>
     public async Task<string> PostAsync(ExternalIssuer.Files files, string path, string body, Version? version = null)
@@ -110,11 +141,7 @@ internal sealed class ExternalCaMember : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         _clients.ForEach(client => client.Dispose());
-        if (Server is not null)
-        {
-            await Server.DisposeAsync();
-        }
-
+        await StopAsync();
         _own.Dispose();
         Directory.Delete(Folder, recursive: true);
     }
