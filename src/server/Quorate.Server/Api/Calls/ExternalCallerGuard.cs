@@ -10,8 +10,11 @@ namespace Quorate.Server.Api.Calls;
 /// </summary>
 internal sealed class ExternalCallerGuard
 {
-    public const string RefusalText = "etcdserver: certificates of external CAs are refused while authentication is disabled; "
-        + "add users for all clients, and run `etcdctl auth enable`";
+    public const string Remedy = "add users for all clients, and run `etcdctl auth enable`, with a certificate of the cluster "
+        + "secret or of a CA in --trusted-ca-file. A member with neither needs a restart with that flag and --client-cert-auth";
+
+    public const string RefusalText =
+        $"etcdserver: certificates of external CAs are refused while authentication is disabled; {Remedy}";
 
     private readonly AuthStore _auth;
     private readonly bool _mayHaveExternalCas;
