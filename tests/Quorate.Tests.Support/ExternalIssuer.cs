@@ -10,7 +10,9 @@ internal sealed class ExternalIssuer
     private readonly string _directory;
 
     /// <param name="uriDomain">The only domain in which the CA may name URIs; null for any.</param>
-    public ExternalIssuer(string directory, string name = "company", string? uriDomain = null, int days = 3650)
+    /// <param name="spiffeId">The URI that the CA itself carries; null for none.</param>
+    public ExternalIssuer(string directory, string name = "company", string? uriDomain = null, double days = 3650,
+        string? spiffeId = null)
     {
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest($"CN={name}", key, HashAlgorithmName.SHA256);
@@ -26,6 +28,13 @@ internal sealed class ExternalIssuer
             }
 
             request.CertificateExtensions.Add(new X509Extension("2.5.29.30", constraints.Encode(), critical: true));
+        }
+
+        if (spiffeId is not null)
+        {
+            var names = new SubjectAlternativeNameBuilder();
+            names.AddUri(new Uri(spiffeId));
+            request.CertificateExtensions.Add(names.Build());
         }
 
         _directory = directory;

@@ -88,6 +88,7 @@ public sealed class SecretCommandTests : IDisposable
     [InlineData("[{0} {1}]", false)]
     [InlineData("\"{0}\n{1}\n\"", false)]
     [InlineData("{0}\n{1}\n-----BEGIN CERT", false)]
+    [InlineData("{0}\n{1}\n-----BEGIN PKCS7-----\nMAA=\n-----END PKCS7-----\n", false)]
     public async Task A_file_of_CAs_is_taken_whole_or_refused(string form, bool isTaken)
     {
         await File.WriteAllTextAsync($"{_directory}/chain", string.Format(CultureInfo.InvariantCulture, form,

@@ -18,7 +18,7 @@ internal static class ClusterSecretCommands
         "File with the peer CAs of a running cluster, which stay trusted until they are retired");
     private static readonly Flag<string> s_trustClientCa = Flag.Text("trust-client-ca", "",
         "File with the CAs of a running cluster's client and server certificates, which stay trusted likewise. "
-        + "To keep a CA for good, use cluster secret trust");
+        + "To keep a CA for good, enable authentication and use cluster secret trust");
     private static readonly Flag<bool> s_force = Flag.Boolean("force",
         "Do not ask the cluster. Members and clients that still depend on the previous CAs lose their access");
     private static readonly Flag<string> s_ca = Flag.Choice("ca", "", ["peer", "client"],
@@ -69,7 +69,16 @@ internal static class ClusterSecretCommands
             context.Flags.Get(flag) is { Length: > 0 } file ? ReadCas(file) : [];
     }
 
-    private static X509Certificate2Collection ReadCas(string file) => PemFile.AllAuthorities(file, PemFile.Read(file));
+    private static X509Certificate2Collection ReadCas(string file)
+    {
+        byte[] content = PemFile.Read(file);
+        if (CaBundle.DescribeOtherFormat(file, content) is { } unread)
+        {
+            throw new PemException(unread);
+        }
+
+        return PemFile.AllAuthorities(file, content);
+    }
 
     private static int Rotate(CtlContext context)
     {

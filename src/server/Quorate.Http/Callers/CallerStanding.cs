@@ -16,4 +16,14 @@ internal sealed record CallerStanding(CertifiedName Name)
 
     /// <summary>Whether no other CA does, so that the caller has no rights but those of a user.</summary>
     public bool IsOnlyExternal { get; init; }
+
+    /// <summary>The public key of the configured CA that vouches for the caller; empty for a CA of the system.</summary>
+    public string CaKey { get; init; } = "";
+
+    /// <summary>When the last configured certificate with that key expires, in UTC.</summary>
+    public DateTime CaEnd { get; init; } = DateTime.MaxValue;
+
+    /// <summary>Whether the caller may make calls.</summary>
+    /// <param name="admitsExternal">Whether those that only an external CA vouches for may do so at present.</param>
+    public bool IsServed(bool admitsExternal) => admitsExternal || !IsOnlyExternal;
 }

@@ -34,10 +34,16 @@ internal sealed class CallerAuthorities(TrustAnchors? trusted, X509Certificate2C
 
     private TrustAnchors All => field ??= new([.. Trusted.Certificates, .. _external.Certificates]);
 
+    private Dictionary<string, DateTime> EndsByKey => field ??= All.Certificates.GroupBy(ca => ca.GetPublicKeyString())
+        .ToDictionary(same => same.Key, same => same.Max(ca => ca.NotAfter.ToUniversalTime()));
+
     /// <summary>Returns the standing of a certificate that only a trusted CA has verified.</summary>
     public static CallerStanding StandingOfTrusted(X509Certificate2 certificate) => ClusterSecret.IsNameOfCa(certificate.Issuer)
         ? new CallerStanding(CertifiedName.Of(certificate))
         : new CallerStanding(CertifiedName.CommonNameOf(certificate)) { FollowsEtcd = true };
+
+    /// <summary>Returns the same external CAs beside other trusted ones.</summary>
+    public CallerAuthorities WithTrusted(TrustAnchors anchors) => new(anchors, _external.Certificates);
 
     public bool IsMadeOf(TrustAnchors? anchors, X509Certificate2Collection? inSecret, X509Certificate2Collection? inFile) =>
         _sources == (anchors, inSecret, inFile);
@@ -47,9 +53,8 @@ internal sealed class CallerAuthorities(TrustAnchors? trusted, X509Certificate2C
     /// <param name="error">Why the certificate is refused; null if it is not.</param>
     public CallerStanding? Verify(IReadOnlyList<X509Certificate2> sent, DateTime now, out string? error)
     {
-        string? ofTrusted = Trusted.GetError(sent, CertificateTrust.ClientUsage, now);
-        string? ofExternal = _external.Certificates.Count == 0
-            ? Unknown : _external.GetError(sent, CertificateTrust.ClientUsage, now);
+        string? ofTrusted = Trusted.GetError(sent, CertificateTrust.ClientUsage, now, out X509Certificate2? trustedCa);
+        string? ofExternal = GetExternalError(sent, now, out X509Certificate2? externalCa);
         error = null;
         if (ofExternal is null)
         {
@@ -57,7 +62,8 @@ internal sealed class CallerAuthorities(TrustAnchors? trusted, X509Certificate2C
             bool isReserved = name.Text == "root" || Identity.IsOfHolder(sent[0]);
             if (ofTrusted is null || !isReserved)
             {
-                return new CallerStanding(name) { IsExternal = !isReserved, IsOnlyExternal = ofTrusted is not null };
+                return WithCa(new CallerStanding(name) { IsExternal = !isReserved, IsOnlyExternal = ofTrusted is not null },
+                    externalCa!);
             }
 
             ofExternal = "an external CA cannot certify the user root or a holder of the cluster secret";
@@ -65,10 +71,28 @@ internal sealed class CallerAuthorities(TrustAnchors? trusted, X509Certificate2C
 
         if (ofTrusted is null)
         {
-            return StandingOfTrusted(sent[0]);
+            return WithCa(StandingOfTrusted(sent[0]), trustedCa!);
         }
 
         error = ofTrusted == Unknown ? ofExternal : ofTrusted;
         return null;
+    }
+
+    private string? GetExternalError(IReadOnlyList<X509Certificate2> sent, DateTime now, out X509Certificate2? ca)
+    {
+        ca = null;
+        if (_external.Certificates.Count == 0)
+        {
+            return Unknown;
+        }
+
+        return _external.GetError(sent, CertificateTrust.ClientUsage, now, out ca)
+            ?? SpiffeTrustDomain.GetError(ca!, CertifiedName.Of(sent[0]));
+    }
+
+    private CallerStanding WithCa(CallerStanding standing, X509Certificate2 ca)
+    {
+        string key = ca.GetPublicKeyString();
+        return standing with { CaKey = key, CaEnd = EndsByKey[key] };
     }
 }

@@ -24,24 +24,25 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
 
     private readonly Lock _lock = new();
     private readonly HashSet<Entry> _open = [];
-    private readonly Dictionary<string, (Caller Caller, long Timestamp)> _closed = [];
+    private readonly Dictionary<string, (Caller Caller, PresentedChain Chain, long Timestamp)> _closed = [];
     private readonly Dictionary<string, (Caller Caller, long Timestamp)> _expiring = [];
 
     /// <summary>The refused callers whose certificates are short-lived or from an external CA.</summary>
     public LapsedCallerTable Lapsed { get; } = new(time);
 
     /// <summary>Registers a connection until the result is disposed.</summary>
-    /// <param name="chain">The encoded certificates that were accepted.</param>
     /// <param name="close">Closes the connection. It is called once if those certificates are no longer trusted.</param>
     /// <param name="verified">Gets the caller's new standing when the CAs change; null for a dialed connection.</param>
-    public IDisposable Add(Caller caller, IReadOnlyList<byte[]> chain, Action close, VerifiedCaller? verified = null)
+    /// <param name="demandRenewal">Ends the connection soon unless it is renewed; null if it does not expire.</param>
+    public IDisposable Add(Caller caller, PresentedChain chain, Action close, VerifiedCaller? verified = null,
+        Action? demandRenewal = null)
     {
-        var entry = new Entry(this, caller, chain, close, verified);
+        var entry = new Entry(this, caller, chain, close, verified, demandRenewal);
         Lapsed.Remove(caller);
         lock (_lock)
         {
             _open.Add(entry);
-            if (caller.IsListed)
+            if (caller.MayNeedPreviousCa)
             {
                 _closed.Remove($"{caller}");
                 _expiring.Remove($"{caller}");
@@ -57,25 +58,26 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
     /// it registers nothing and returns null.
     /// </summary>
     public IDisposable? AddDialed(IReadOnlyList<X509Certificate2> sent, Stream connection) => Identity.IsOfHolder(sent[0]) ? null
-        : Add(Caller.Of(sent[0], null) with { IsDialed = true }, [.. sent.Select(each => each.RawData)], connection.Dispose);
+        : Add(Caller.Of(sent[0], null) with { IsDialed = true }, new PresentedChain(sent), connection.Dispose);
 
     /// <summary>
-    /// Returns the connected and the recently disconnected callers whose certificates an operator has to renew. That excludes
-    /// holders of the cluster secret, which issue their own, callers of external CAs, and connections that this member has
+    /// Returns the connected and the recently disconnected callers that could make no calls if the cluster secret had fewer CAs
+    /// of its own. It leaves out holders of the secret, which issue their own certificates, and connections that this member has
     /// opened.
     /// </summary>
-    public IReadOnlyList<Caller> List()
+    /// <inheritdoc cref="CloseUntrusted" path="/param"/>
+    public IReadOnlyList<Caller> ListCutOffBy(CallerAuthorities authorities, bool admitsExternal)
     {
+        (Caller Caller, PresentedChain Chain)[] known;
         lock (_lock)
         {
-            foreach ((string key, _) in _closed.Where(each => time.GetElapsedTime(each.Value.Timestamp) > memory))
-            {
-                _closed.Remove(key);
-            }
-
-            return [.. _open.Select(each => each.Caller).Concat(_closed.Values.Select(each => each.Caller))
-                .Where(each => each.IsListed)];
+            ForgetClosed();
+            known = [.. _open.Select(each => (each.Caller, each.Chain)),
+                .. _closed.Values.Select(each => (each.Caller, each.Chain))];
         }
+
+        return [.. known.Where(each => each.Caller.MayNeedPreviousCa
+            && each.Chain.StandingWith(authorities)?.IsServed(admitsExternal) != true).Select(each => each.Caller)];
     }
 
     /// <summary>
@@ -105,8 +107,8 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
 
     /// <summary>
     /// Returns the callers whose certificates expire soon or have expired: those that are connected, and those that were
-    /// connected or refused recently, at most 25 hours ago. It leaves out the same kinds of callers as <c>List</c>, and those
-    /// with short-lived certificates, which are meant to expire.
+    /// connected or refused recently, at most 25 hours ago. It leaves out holders of the secret, callers of external CAs,
+    /// and those with short-lived certificates, which are meant to expire.
     /// </summary>
     public IReadOnlyList<Caller> ListExpiring()
     {
@@ -144,10 +146,12 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
         Entry[] entries;
         lock (_lock)
         {
+            ForgetClosed();
             entries = [.. _open];
         }
 
-        Entry[] untrusted = Array.FindAll(entries, each => !each.MayStay(authorities, admitsExternal));
+        DateTime now = time.GetUtcNow().UtcDateTime;
+        Entry[] untrusted = Array.FindAll(entries, each => !each.MayStay(authorities, admitsExternal, now));
         lock (_lock)
         {
             _open.ExceptWith(untrusted);
@@ -159,6 +163,14 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
 
     private bool IsExpiring(Caller caller) =>
         caller is { IsListed: true, IsShortLived: false } && time.GetUtcNow() > caller.Expiry.Warning;
+
+    private void ForgetClosed()
+    {
+        foreach ((string key, _) in _closed.Where(each => time.GetElapsedTime(each.Value.Timestamp) > memory))
+        {
+            _closed.Remove(key);
+        }
+    }
 
     private void RememberIfExpiring(Caller caller)
     {
@@ -174,39 +186,41 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
         lock (_lock)
         {
             RememberIfExpiring(caller);
-            if (_open.Remove(entry) && caller.IsListed && _closed.Count < MaxRemembered)
+            if (_open.Remove(entry) && caller.MayNeedPreviousCa && _closed.Count < MaxRemembered)
             {
-                _closed[$"{caller}"] = (caller, time.GetTimestamp());
+                _closed[$"{caller}"] = (caller, entry.Chain, time.GetTimestamp());
             }
         }
     }
 
     /// <param name="Issuer">The subject of the CA.</param>
-    /// <param name="Accepted">
-    /// The time of the handshake, in UTC. When the trusted CAs change, the certificate is verified again as of this time.
-    /// </param>
-    public sealed record Caller(string Owner, IPAddress? Address, string Issuer, CertificateExpiry Expiry, bool HoldsSecret,
-        DateTime Accepted)
+    public sealed record Caller(string Owner, IPAddress? Address, string Issuer, CertificateExpiry Expiry, bool HoldsSecret)
     {
         public bool IsDialed { get; init; }
 
-        /// <summary>Whether an external CA vouches for the caller, so that no rotation concerns it.</summary>
+        /// <summary>Whether an external CA vouches for the caller, so that its issuer renews the certificate.</summary>
         public bool IsExternal { get; init; }
+
+        /// <summary>Whether no other CA does, so that no rotation concerns the caller.</summary>
+        public bool IsOnlyExternal { get; init; }
 
         /// <summary>Whether the connection ends when the certificate expires.</summary>
         public bool IsShortLived { get; init; }
 
         public bool IsListed => !HoldsSecret && !IsDialed && !IsExternal;
 
+        public bool MayNeedPreviousCa => !HoldsSecret && !IsDialed && !IsOnlyExternal;
+
         public static Caller Of(X509Certificate2 certificate, EndPoint? source) =>
             new(Identity.OwnerOf(certificate), (source as IPEndPoint)?.Address, certificate.Issuer,
-                CallerLifetime.ExpiryOf(certificate), Identity.IsOfHolder(certificate), DateTime.UtcNow);
+                CallerLifetime.ExpiryOf(certificate), Identity.IsOfHolder(certificate));
 
         /// <summary>A holder of the secret renews its certificate in memory, and needs no reminder.</summary>
         public static Caller Of(X509Certificate2 certificate, EndPoint? source, CallerStanding standing) =>
             Of(certificate, source) with
             {
                 IsExternal = standing.IsExternal,
+                IsOnlyExternal = standing.IsOnlyExternal,
                 IsShortLived = !standing.FollowsEtcd && CallerLifetime.IsShort(certificate)
                     && !(Identity.IsOfHolder(certificate) && ClusterSecret.IsNameOfCa(certificate.Issuer)),
             };
@@ -214,17 +228,19 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
         public override string ToString() => Address is null ? Owner : $"{Owner} at {Address}";
     }
 
-    private sealed class Entry(CallerCertificateRegistry registry, Caller caller, IReadOnlyList<byte[]> chain, Action close,
-        VerifiedCaller? verified) : IDisposable
+    private sealed class Entry(CallerCertificateRegistry registry, Caller caller, PresentedChain chain, Action close,
+        VerifiedCaller? verified, Action? demandRenewal) : IDisposable
     {
         private readonly bool _beganAsOnlyExternal = verified is { Standing.IsOnlyExternal: true };
         private CallerAuthorities? _trusting;
 
         public Caller Caller { get; private set; } = caller;
 
-        public bool MayStay(CallerAuthorities authorities, bool admitsExternal)
+        public PresentedChain Chain => chain;
+
+        public bool MayStay(CallerAuthorities authorities, bool admitsExternal, DateTime now)
         {
-            if (_trusting != authorities && !VerifyAgain(authorities))
+            if (_trusting != authorities && !VerifyAgain(authorities, now))
             {
                 return false;
             }
@@ -232,27 +248,35 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
             _trusting = authorities;
 
             // Streams end with authentication only if they began under that rule. Older ones end with their connection.
-            bool hasBecomeOnlyExternal = !_beganAsOnlyExternal && verified is { Standing.IsOnlyExternal: true };
-            return admitsExternal || !hasBecomeOnlyExternal;
+            return _beganAsOnlyExternal || verified is null || verified.Standing.IsServed(admitsExternal);
         }
 
         public void Close() => close();
 
         public void Dispose() => registry.Remove(this);
 
-        private bool VerifyAgain(CallerAuthorities authorities)
+        private bool VerifyAgain(CallerAuthorities authorities, DateTime now)
         {
-            X509Certificate2[] sent = [.. chain.Select(X509CertificateLoader.LoadCertificate)];
-            try
+            if (Caller.IsDialed)
             {
-                return Caller.IsDialed
-                    ? authorities.Trusted.GetError(sent, CertificateTrust.ServerUsage, Caller.Accepted) is null
-                    : TryAdopt(authorities.Verify(sent, Caller.Accepted, out _));
+                return chain.IsServerOf(authorities.Trusted);
             }
-            finally
+
+            bool isTrusted = TryAdopt(chain.StandingWith(authorities));
+
+            // Issuers drop their expired CAs as a routine, so a renewal makes up for that. It does not for an earlier withdrawal,
+            // because the connection may be a thief's who shares an address with the caller that renews.
+            if (demandRenewal is null || (!isTrusted && now <= verified!.Standing.CaEnd))
             {
-                Array.ForEach(sent, each => each.Dispose());
+                return isTrusted;
             }
+
+            if (!isTrusted || now > Caller.Expiry.End.UtcDateTime)
+            {
+                demandRenewal();
+            }
+
+            return true;
         }
 
         /// <summary>A connection cannot change its name, because its running calls belong to the earlier one.</summary>
@@ -263,7 +287,7 @@ internal sealed class CallerCertificateRegistry(TimeSpan memory, TimeProvider ti
                 return false;
             }
 
-            Caller = Caller with { IsExternal = standing.IsExternal };
+            Caller = Caller with { IsExternal = standing.IsExternal, IsOnlyExternal = standing.IsOnlyExternal };
             verified?.Standing = standing;
             return true;
         }

@@ -14,7 +14,8 @@ namespace Quorate.Http.Tls;
 /// <remarks>
 /// Shortly before the expiry, the caller is asked to make its next calls on a new connection. Its running calls are not moved,
 /// because Go's client resumes an idle watch at its last event, which may be compacted. They continue as long as the same holder
-/// shows later certificates. That gives nobody a new call, and needs a valid key for the same name at the same address.
+/// shows later certificates, of any CA that is trusted. That gives nobody a new call, and needs a valid key for the same name at
+/// the same address.
 /// </remarks>
 internal sealed class CertifiedConnection(ConnectionContext connection, TlsHandshakeState attempt, VerifiedCaller caller)
 {
@@ -25,8 +26,10 @@ internal sealed class CertifiedConnection(ConnectionContext connection, TlsHands
 
     private readonly TaskCompletionSource _distrusted = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private DateTime _end = attempt.Admission!.End;
+    private TaskCompletionSource _renewalDemanded = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private Task _serving = Task.CompletedTask;
     private Task _endedOrDistrusted = Task.CompletedTask;
+    private Task? _interrupted;
 
     /// <summary>Whether the connection is only asked to close, because an abort would lose the proposals in flight.</summary>
     public bool IsNeverAborted { get; init; }
@@ -35,6 +38,12 @@ internal sealed class CertifiedConnection(ConnectionContext connection, TlsHands
     public Func<DateTime>? RenewedUntil { get; init; }
 
     public void Distrust() => _distrusted.SetResult();
+
+    /// <summary>
+    /// Makes the connection expire within ten seconds unless its holder has renewed by then. It is called when the certificate on
+    /// which the connection rests may have lost its CA.
+    /// </summary>
+    public void DemandRenewal() => Volatile.Read(ref _renewalDemanded).TrySetResult();
 
     public async Task ServeAsync(ConnectionDelegate next)
     {
@@ -69,7 +78,7 @@ internal sealed class CertifiedConnection(ConnectionContext connection, TlsHands
     {
         // A caller that has not renewed yet comes back with the same certificate. The notice takes at most a quarter of the time
         // that is left, so it gets further chances to move, but only a few.
-        if (!await LastsUntilAsync(_end - (Until(_end, atMost: 4 * s_drainTime) / 4)).ConfigureAwait(false))
+        if (!await LastsUntilEndAsync(less: Until(_end, atMost: 4 * s_drainTime) / 4).ConfigureAwait(false))
         {
             return false;
         }
@@ -84,7 +93,7 @@ internal sealed class CertifiedConnection(ConnectionContext connection, TlsHands
             RequestClose();
         }
 
-        while (await LastsUntilAsync(_end).ConfigureAwait(false))
+        while (await LastsUntilEndAsync(less: TimeSpan.Zero).ConfigureAwait(false))
         {
             DateTime renewed = renewedUntil();
             if (renewed <= _end || caller.Http2 is { IsEmpty: true })
@@ -103,12 +112,20 @@ internal sealed class CertifiedConnection(ConnectionContext connection, TlsHands
         return false;
     }
 
-    private async Task<bool> LastsUntilAsync(DateTime time)
+    private async Task<bool> LastsUntilEndAsync(TimeSpan less)
     {
-        // Timers are limited to some weeks, and round down to milliseconds.
-        while (!_endedOrDistrusted.IsCompleted && DateTime.UtcNow < time)
+        while (!_endedOrDistrusted.IsCompleted && DateTime.UtcNow < _end - less)
         {
-            await WaitAsync(_endedOrDistrusted, Until(time.AddMilliseconds(1), atMost: TimeSpan.FromDays(1)));
+            // Timers are limited to some weeks, and round down to milliseconds.
+            _interrupted ??= Task.WhenAny(_endedOrDistrusted, _renewalDemanded.Task);
+            await WaitAsync(_interrupted, Until((_end - less).AddMilliseconds(1), atMost: TimeSpan.FromDays(1)));
+            if (_renewalDemanded.Task.IsCompleted)
+            {
+                // A demand that comes just before the exchange is met too, because the renewals are read after it.
+                Volatile.Write(ref _renewalDemanded, new(TaskCreationOptions.RunContinuationsAsynchronously));
+                _interrupted = null;
+                _end = DateTime.UtcNow + Until(_end, atMost: s_drainTime - s_lastResponses);
+            }
         }
 
         return !_endedOrDistrusted.IsCompleted;

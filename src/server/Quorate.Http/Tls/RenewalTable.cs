@@ -1,61 +1,88 @@
 using System.Net;
-using Quorate.Http.Callers;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.Http.Tls;
 
 /// <summary>
-/// Records until when the holders of short-lived certificates have renewed them. A holder has a row only while it has a
-/// connection with such a certificate, so the limit on connections bounds the table. It is thread-safe.
+/// Records with which certificates the holders of short-lived ones have renewed them: the latest of each CA, because any CA may
+/// be withdrawn. A holder has a row only while it has a connection with a short-lived certificate, so the limit on connections
+/// bounds the table. It is thread-safe.
 /// </summary>
 internal sealed class RenewalTable
 {
     private readonly Lock _lock = new();
-    private readonly Dictionary<Holder, (int Connections, DateTime End)> _rows = [];
+    private readonly Dictionary<Holder, Row> _rows = [];
 
     /// <summary>Records a connection with a short-lived certificate, until the result is disposed.</summary>
-    /// <param name="end">The expiry of the certificate in UTC.</param>
-    public IDisposable Open(Holder holder, DateTime end)
+    public IDisposable Open(AdmittedCertificate certificate)
     {
+        Holder holder = certificate.Holder;
         lock (_lock)
         {
-            (int connections, DateTime latest) = _rows.GetValueOrDefault(holder);
-            _rows[holder] = (connections + 1, latest > end ? latest : end);
+            if (!_rows.TryGetValue(holder, out Row? row))
+            {
+                _rows[holder] = row = new Row();
+            }
+
+            row.Connections++;
+            row.Add(certificate);
         }
 
         return new Use(this, holder);
     }
 
-    /// <summary>Returns the latest expiry that a holder has shown while it was connected; the default if it is not.</summary>
-    public DateTime EndOf(Holder holder)
+    /// <summary>Records a certificate that is not short-lived, because it renews the holder's earlier ones too.</summary>
+    public void Extend(AdmittedCertificate certificate)
     {
         lock (_lock)
         {
-            return _rows.GetValueOrDefault(holder).End;
+            _rows.GetValueOrDefault(certificate.Holder)?.Add(certificate);
         }
     }
 
-    /// <summary>Records a certificate that is not short-lived, because it renews the holder's earlier ones too.</summary>
-    public void Extend(Holder holder, DateTime end) => Open(holder, end).Dispose();
+    /// <summary>Returns the latest expiry among a connected holder's certificates that count; the default for none.</summary>
+    public DateTime EndOf(Holder holder, Func<AdmittedCertificate, bool> counts)
+    {
+        AdmittedCertificate[] shown;
+        lock (_lock)
+        {
+            shown = [.. _rows.GetValueOrDefault(holder)?.Latest ?? []];
+        }
+
+        return shown.OrderByDescending(each => each.End).FirstOrDefault(counts)?.End ?? default;
+    }
 
     private void Close(Holder holder)
     {
         lock (_lock)
         {
-            (int connections, DateTime latest) = _rows[holder];
-            if (connections == 1)
+            if (--_rows[holder].Connections == 0)
             {
                 _rows.Remove(holder);
-            }
-            else
-            {
-                _rows[holder] = (connections - 1, latest);
             }
         }
     }
 
-    /// <param name="Issuer">The subject of the CA.</param>
-    /// <param name="Standing">It keeps an external CA from renewing the callers of a trusted one with the same subject.</param>
-    public sealed record Holder(string Owner, string Issuer, CallerStanding Standing, IPAddress? Address);
+    /// <param name="Owner">It distinguishes the holders of certificates that name no user.</param>
+    public sealed record Holder(string Owner, CertifiedName Name, IPAddress? Address);
+
+    private sealed class Row
+    {
+        public int Connections { get; set; }
+
+        public List<AdmittedCertificate> Latest { get; } = [];
+
+        public void Add(AdmittedCertificate certificate)
+        {
+            bool IsOfSameCa(AdmittedCertificate other) => other.Standing.CaKey == certificate.Standing.CaKey;
+
+            if (!Latest.Exists(each => IsOfSameCa(each) && each.End >= certificate.End))
+            {
+                Latest.RemoveAll(each => IsOfSameCa(each) || each.End < DateTime.UtcNow);
+                Latest.Add(certificate);
+            }
+        }
+    }
 
     private sealed class Use(RenewalTable table, Holder holder) : IDisposable
     {

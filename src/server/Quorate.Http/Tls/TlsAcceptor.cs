@@ -175,7 +175,7 @@ internal sealed class TlsAcceptor(TlsFiles tls, TlsPort port, bool checksAddress
 
         // Where HandshakeAlerts is installed, this method may be called twice for the same certificate, first by OpenSSL during
         // the handshake and then by .NET. Skip the second verification.
-        if (attempt.Admission?.Is(certificate) == true)
+        if (attempt.Admission?.Chain.BeginsWith(certificate) == true)
         {
             return true;
         }
@@ -184,7 +184,7 @@ internal sealed class TlsAcceptor(TlsFiles tls, TlsPort port, bool checksAddress
         if (attempt.Refusal is null)
         {
             var caller = CallerCertificateRegistry.Caller.Of(certificate, attempt.Caller, standing!);
-            attempt.Admission = new AdmittedCertificate(standing!, caller, [.. sent.Select(each => each.RawData)]);
+            attempt.Admission = new AdmittedCertificate(standing!, caller, new PresentedChain(sent));
         }
         else
         {
@@ -235,9 +235,9 @@ internal sealed class TlsAcceptor(TlsFiles tls, TlsPort port, bool checksAddress
         var caller = new VerifiedCaller(connection.Features.Get<ITlsConnectionFeature>(), admission.Standing);
         connection.Features.Set<ITlsConnectionFeature>(caller);
         bool endsAtExpiry = port == TlsPort.Client && admission.Caller.IsShortLived;
-        if (!endsAtExpiry && !admission.Standing.FollowsEtcd)
+        if (!endsAtExpiry && (!admission.Standing.FollowsEtcd || tls.ClientCertAuth))
         {
-            _renewals.Extend(admission.Holder, admission.End);
+            _renewals.Extend(admission);
         }
 
         // As in etcd, a connection outlasts the removal of its CA from etcd's CA file.
@@ -246,15 +246,16 @@ internal sealed class TlsAcceptor(TlsFiles tls, TlsPort port, bool checksAddress
 
         async Task ServeWhileValidAsync()
         {
-            RenewalTable.Holder holder = admission.Holder;
             var certified = new CertifiedConnection(connection, attempt, caller)
             {
                 IsNeverAborted = port == TlsPort.Peer && admission.Caller.HoldsSecret,
-                RenewedUntil = endsAtExpiry ? () => _renewals.EndOf(holder) : null,
+                RenewedUntil = endsAtExpiry ? () => _renewals.EndOf(admission.Holder, tls.StillAdmits) : null,
             };
-            using IDisposable? registration =
-                endsWithCa ? tls.Callers?.Add(admission.Caller, admission.Chain, certified.Distrust, caller) : null;
-            using IDisposable? renewal = endsAtExpiry ? _renewals.Open(holder, admission.End) : null;
+            using IDisposable? registration = endsWithCa
+                ? tls.Callers?.Add(admission.Caller, admission.Chain, certified.Distrust, caller,
+                    endsAtExpiry ? certified.DemandRenewal : null)
+                : null;
+            using IDisposable? renewal = endsAtExpiry ? _renewals.Open(admission) : null;
             await certified.ServeAsync(next).ConfigureAwait(false);
         }
     }

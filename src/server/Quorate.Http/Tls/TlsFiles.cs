@@ -14,6 +14,7 @@ internal sealed class TlsFiles
 {
     private readonly Lock _lock = new();
     private CallerAuthorities? _authorities;
+    private CallerAuthorities? _afterRetirement;
 
     public required string CertFile { get; init; }
 
@@ -74,7 +75,10 @@ internal sealed class TlsFiles
     }
 
     /// <summary>The CAs of --external-ca-file; null without that flag.</summary>
-    internal ReloadingFile<X509Certificate2Collection>? ExternalCas { get; init; }
+    internal ExternalCaFile? ExternalCas { get; init; }
+
+    /// <summary>Returns whether callers that only an external CA vouches for may make calls at present.</summary>
+    internal Func<bool> AdmitsExternal { get; set; } = () => false;
 
     /// <summary>
     /// The record of the connected callers and their certificates; null without a cluster secret or external CAs.
@@ -156,11 +160,27 @@ internal sealed class TlsFiles
             if (_authorities?.IsMadeOf(trusted, issuer?.External, ofFile) != true)
             {
                 _authorities = new CallerAuthorities(trusted, issuer?.External, ofFile);
+                _afterRetirement = issuer is null ? null : _authorities.WithTrusted(issuer.WithoutPrevious().Anchors);
             }
 
             return _authorities;
         }
     }
+
+    /// <summary>Returns the CAs that would verify callers if the cluster secret's previous ones were retired.</summary>
+    internal CallerAuthorities ReadAuthoritiesAfterRetirement()
+    {
+        lock (_lock)
+        {
+            ReadAuthorities();
+            return _afterRetirement!;
+        }
+    }
+
+    /// <summary>Whether the present CAs would have let a certificate make calls under the name that it got.</summary>
+    internal bool StillAdmits(AdmittedCertificate certificate) => ReadAuthorities() is not { } authorities
+        || (certificate.Chain.StandingWith(authorities) is { } standing && standing.Name == certificate.Standing.Name
+            && standing.IsServed(AdmitsExternal()));
 
     /// <summary>
     /// Returns the reason why a client certificate is refused, in the wording of Go's libraries; null if it is accepted.

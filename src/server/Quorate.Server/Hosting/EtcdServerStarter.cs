@@ -163,7 +163,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 
         if (!isInitialized)
         {
-            MissingCaCheck.CheckNewMember(bound);
+            tls.CheckNewMember();
         }
 
         StartupLogLine.Write(bound, isInitialized, log);

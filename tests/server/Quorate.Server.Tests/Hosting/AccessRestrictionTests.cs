@@ -187,15 +187,26 @@ public sealed class AccessRestrictionTests : IDisposable
     [InlineData("ETCD_CLUSTER_SERVICE_HOST", false)]
     [InlineData("ETCD_CLUSTER_STATE", false)]
     [InlineData("ETCDCTL_CLUSTER_SECRET", false)]
-    public void A_variable_that_resembles_that_of_the_secret_stops_a_start_without_one(string name, bool stops)
+    public void A_variable_that_resembles_that_of_the_secret_stops_a_new_member_without_one(string name, bool stops)
     {
         Dictionary<string, string> environment = new() { [name] = "s" };
-        bool Stops(Action start) => Record.Exception(start)?.Message.StartsWith($"{name} would be ignored") == true;
 
-        Assert.Equal(stops, Stops(() => EtcdOptions.FromCommandLine([], environment)));
-        Assert.Equal(stops, Stops(() => Start("name: a", $"{name}=s")));
-        EtcdOptions.FromCommandLine(["--cluster-secret=s"], environment);
+        AssertIneffective(stops ? $"{name} is ignored" : null, EtcdOptions.FromCommandLine([], environment));
+        AssertIneffective(stops ? $"{name} is ignored" : null, Start("name: a", $"{name}=s"));
+        AssertIneffective(null, EtcdOptions.FromCommandLine(["--cluster-secret=s"], environment));
     }
+
+    [Theory]
+    [InlineData($"{Clients}:\n  external-trusted-ca-file: ca", "line 2: external-trusted-ca-file is ignored")]
+    [InlineData("extrenal_client_cas: [ca]", $"set external-ca-file in the section {Clients}")]
+    [InlineData("name: a", "ETCD_EXTERNAL_CA is ignored", "ETCD_EXTERNAL_CA=ca")]
+    [InlineData($"{Clients}:\n  external-ca-file: ca", "because the client URLs use http")]
+    [InlineData($"{Clients}: {{external-ca-file: ca, external-cas-list: ca}}\nlisten-client-urls: https://0.0.0.0:1", null)]
+    [InlineData($"{Clients}: {{external-ca-file: ca}}\ncluster-secret: s\ncluster-secret-allow-http: true", null)]
+    [InlineData($"{Clients}: {{trusted-ca-file: ca}}", null, "ETCD_EXTERNAL_CA=ca")]
+    [InlineData("external-trusted-ca-file: ''\ninternal-ca: a\nexternal-cache: a\nexternal: {caFile: a}", null)]
+    public void External_CAs_that_have_no_effect_stop_a_new_member(string text, string? problem, params string[] settings) =>
+        AssertIneffective(problem, Start(text, settings));
 
     [Theory]
     [InlineData("ETCD_CA_FILE", "--trusted-ca-file=a", "--peer-trusted-ca-file=a")]
@@ -208,6 +219,16 @@ public sealed class AccessRestrictionTests : IDisposable
         Assert.Contains($"ignores {name}", Assert.Single(Find(other, "ca")).Text);
         Assert.Empty(Find(own, "ca"));
         Assert.Empty(Find(other, ""));
+    }
+
+    /// <param name="problem">What stops a member without data, and is a concern for others; null for nothing.</param>
+    private static void AssertIneffective(string? problem, EtcdOptions options)
+    {
+        Exception? error = Record.Exception(() => IneffectiveSettingsCheck.CheckNewMember(options));
+        string[] texts = [.. IneffectiveSettingsCheck.FindConcerns(options.With(), 1).Select(each => each.Text)];
+
+        Assert.Equal(problem is null ? (false, 0) : (true, 1), (error is OptionsException, texts.Length));
+        Assert.All(texts, text => Assert.Contains(problem!, text));
     }
 
     private static string Advice(string key) =>

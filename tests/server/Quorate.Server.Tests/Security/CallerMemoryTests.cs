@@ -1,4 +1,5 @@
 using System.Net;
+using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Http.Tls;
 using Quorate.Protocol.Transport.Issuing;
@@ -24,7 +25,7 @@ public sealed class CallerMemoryTests
 
         _time.Advance(TimeSpan.FromHours(24));
         Assert.Equal("job", Assert.Single(_callers.ListExpiring()).Owner);
-        Assert.Empty(_callers.List());
+        Assert.Empty(_callers.ListCutOffBy(new(CreateIssuer().Anchors), admitsExternal: true));
 
         _time.Advance(TimeSpan.FromHours(2));
         Assert.Empty(_callers.ListExpiring());
@@ -81,21 +82,23 @@ public sealed class CallerMemoryTests
     public void A_renewal_counts_for_the_same_holder_and_is_kept_only_while_that_has_a_connection()
     {
         var renewals = new RenewalTable();
-        var holder = new RenewalTable.Holder("job", "CN=ca", new(new("job", IsUri: false)), IPAddress.Loopback);
-        DateTime first = s_now.UtcDateTime, later = first.AddHours(1);
-        IDisposable connection = renewals.Open(holder, first);
+        DateTime first = DateTime.UtcNow.AddDays(1);
+        AdmittedCertificate Shown(int hours, string ca, string name = "job", IPAddress? address = null) =>
+            new(new(new(name, IsUri: false)) { CaKey = ca },
+                new(name, address ?? IPAddress.Loopback, ca, new(first.AddHours(hours), first.AddHours(hours)), false), new([]));
+        DateTime EndOf(string withdrawn = "") => renewals.EndOf(Shown(0, "a").Holder, each => each.Standing.CaKey != withdrawn);
+        IDisposable connection = renewals.Open(Shown(0, "a"));
 
-        renewals.Extend(holder with { Address = IPAddress.IPv6Loopback }, later);
-        renewals.Extend(holder with { Issuer = "CN=other" }, later);
-        renewals.Extend(holder with { Standing = holder.Standing with { IsOnlyExternal = true } }, later);
-        Assert.Equal(first, renewals.EndOf(holder));
-        Assert.Equal(default, renewals.EndOf(holder with { Issuer = "CN=other" }));
+        renewals.Extend(Shown(1, "a", address: IPAddress.IPv6Loopback));
+        renewals.Extend(Shown(1, "a", "other"));
+        Assert.Equal(first, EndOf());
 
-        renewals.Open(holder, later).Dispose();
-        renewals.Open(holder, first).Dispose();
-        Assert.Equal(later, renewals.EndOf(holder));
+        renewals.Open(Shown(2, "a")).Dispose();
+        renewals.Open(Shown(1, "a")).Dispose();
+        renewals.Extend(Shown(3, "b"));
+        Assert.Equal((first.AddHours(3), first.AddHours(2)), (EndOf(), EndOf(withdrawn: "b")));
         connection.Dispose();
-        Assert.Equal(default, renewals.EndOf(holder));
+        Assert.Equal(default, EndOf());
     }
 
     [Fact]
@@ -116,6 +119,9 @@ public sealed class CallerMemoryTests
     private static CertificateWithKey Issue(CertificateAuthority issuer, int daysLeft) =>
         issuer.Issue(new Identity("job", "job"), s_now.AddDays(daysLeft - 365), TimeSpan.FromDays(365));
 
-    private IDisposable Connect(int daysLeft) =>
-        _callers.Add(CallerCertificateRegistry.Caller.Of(Issue(_issuer, daysLeft).Certificate, s_source), [], () => { });
+    private IDisposable Connect(int daysLeft)
+    {
+        X509Certificate2 certificate = Issue(_issuer, daysLeft).Certificate;
+        return _callers.Add(CallerCertificateRegistry.Caller.Of(certificate, s_source), new([certificate]), () => { });
+    }
 }

@@ -4,6 +4,7 @@ using Grpc.Core;
 using Grpc.Net.Client;
 using Quorate.Client;
 using Quorate.Protocol;
+using Quorate.Protocol.Transport.Issuing;
 
 namespace Quorate.Server.Tests.Security;
 
@@ -36,9 +37,13 @@ internal sealed class ExternalCaMember : IAsyncDisposable
 
     public string Url => $"https://{_place.Address}:{_place.ClientPort}";
 
+    public string[] OwnFiles => [$"--cert-file={Folder}/server.crt", $"--key-file={Folder}/server.key", "--peer-auto-tls"];
+
     public string ExternalFile => $"{Folder}/external.crt";
 
     public string TrustedFile => $"{Folder}/trusted.crt";
+
+    public string SecretFile => $"{Folder}/secret";
 
     private Protocol.Auth.AuthClient Auth => new(Root);
 
@@ -61,18 +66,41 @@ internal sealed class ExternalCaMember : IAsyncDisposable
     /// <param name="isTrusted">Whether it is in --trusted-ca-file.</param>
     public async Task StartAsync(bool isExternal = true, bool isTrusted = false)
     {
-        File.Copy(Company.CaFile, ExternalFile);
+        File.Copy(Company.CaFile, ExternalFile, overwrite: true);
         await File.WriteAllLinesAsync(TrustedFile,
             [File.ReadAllText(_own.CaFile), isTrusted ? File.ReadAllText(Company.CaFile) : ""]);
-        Server = await RunningServer.StartAsync(Folder, _place, $"--cert-file={Folder}/server.crt",
-            $"--key-file={Folder}/server.key", "--peer-auto-tls", "--client-cert-auth", $"--trusted-ca-file={TrustedFile}",
-            $"--external-ca-file={(isExternal ? ExternalFile : "")}");
+        await StartWithAsync([.. OwnFiles, "--client-cert-auth", $"--trusted-ca-file={TrustedFile}",
+            $"--external-ca-file={(isExternal ? ExternalFile : "")}"]);
     }
 
-    /// <summary>Adds users who may each use the key of their own name, and enables authentication.</summary>
+    /// <summary>
+    /// Starts with a cluster secret instead, whose previous CAs are the member's own and the company's, and with an empty
+    /// --external-ca-file. Authentication is enabled.
+    /// </summary>
+    public async Task<ClusterSecret> StartWithSecretAsync()
+    {
+        var secret =
+            ClusterSecret.Create(DateTimeOffset.UtcNow, TimeSpan.FromDays(3650), [], [_own.Certificate, Company.Certificate]);
+        await File.WriteAllTextAsync(SecretFile, secret.Export());
+        await File.WriteAllTextAsync(ExternalFile, "");
+        await File.WriteAllTextAsync(_own.CaFile, secret.Clients.Certificate.ExportCertificatePem());
+        await StartWithAsync($"--cluster-secret={SecretFile}", $"--external-ca-file={ExternalFile}");
+        return secret;
+    }
+
+    public async Task StartWithAsync(params string[] flags) => Server = await RunningServer.StartAsync(Folder, _place, flags);
+
+    /// <summary>Adds users, and enables authentication.</summary>
     public async Task EnableAuthAsync(params string[] users)
     {
-        foreach (string name in users.Append("root"))
+        await AddUsersAsync([.. users, "root"]);
+        await Auth.AuthEnableAsync(new());
+    }
+
+    /// <summary>Adds users who may each use the key of their own name.</summary>
+    public async Task AddUsersAsync(params string[] users)
+    {
+        foreach (string name in users)
         {
             await Auth.UserAddAsync(new() { Name = name, Options = new() { NoPassword = true } });
             await Auth.RoleAddAsync(new() { Name = name });
@@ -87,8 +115,6 @@ internal sealed class ExternalCaMember : IAsyncDisposable
                 },
             });
         }
-
-        await Auth.AuthEnableAsync(new());
     }
 
     public Task DisableAuthAsync() => Auth.AuthDisableAsync(new()).ResponseAsync;

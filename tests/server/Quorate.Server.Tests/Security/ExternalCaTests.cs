@@ -99,6 +99,28 @@ public sealed class ExternalCaTests : IDisposable
         await server.AssertRejectsAsync(_place.ClientPort, "bad certificate", "cannot certify the user root", root[0]);
     }
 
+    [Theory]
+    [InlineData(Pod, true)]
+    [InlineData($"CN=api|{Pod}", true)]
+    [InlineData("spiffe://partner/ns/pay/sa/api", false)]
+    [InlineData("spiffe://corp.partner/a", false)]
+    [InlineData("spiffe://corp@partner/a", false)]
+    [InlineData("https://corp/a", false)]
+    [InlineData("CN=ann", false)]
+    [InlineData($"CN={Pod}", false)]
+    [InlineData($"CN=ann|{Pod}|spiffe://corp/b", false)]
+    public void A_root_with_a_SPIFFE_ID_certifies_only_the_IDs_of_its_trust_domain(string names, bool isAdmitted)
+    {
+        var corp = new ExternalIssuer(_directory, "corp", spiffeId: "spiffe://corp");
+        X509Certificate2Collection roots =
+            [corp.Certificate, new ExternalIssuer(_directory, "partner", spiffeId: "spiffe://partner").Certificate];
+        X509Certificate2[] sent = [corp.Issue("caller", names).Load()];
+
+        Assert.Equal(isAdmitted, new CallerAuthorities(null, roots).Verify(sent, DateTime.UtcNow, out string? error) is not null);
+        Assert.Equal(isAdmitted ? null : true, error?.Contains("only the SPIFFE IDs of that trust domain"));
+        Assert.True(new CallerAuthorities(new TrustAnchors(roots)).Verify(sent, DateTime.UtcNow, out _)!.FollowsEtcd);
+    }
+
     [Fact]
     public void A_running_program_ignores_a_secret_that_undoes_a_change_of_the_external_CAs()
     {

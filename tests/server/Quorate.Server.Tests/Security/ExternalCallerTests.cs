@@ -2,6 +2,7 @@ using System.Net;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Quorate.Protocol;
+using Quorate.Protocol.Transport.Issuing;
 using Quorate.Server.Hosting;
 using static Quorate.Server.Tests.Security.ExternalCaMember;
 
@@ -145,6 +146,66 @@ public sealed class ExternalCallerTests : IAsyncDisposable
         await File.WriteAllTextAsync(_member.Company.CaFile, $"{ca}\n{ca[1..]}");
 
         Assert.Contains("--external-ca-file", (await Assert.ThrowsAsync<StartException>(() => _member.StartAsync())).Message);
+    }
+
+    [Fact]
+    public async Task An_appended_binary_CA_stops_only_a_member_without_data()
+    {
+        byte[] pem = File.ReadAllBytes(_member.Company.CaFile);
+        byte[] mixed = [.. pem, (byte)'\n', .. new ExternalIssuer(_member.Folder, "binary").Certificate.RawData];
+        File.WriteAllBytes(_member.Company.CaFile, mixed);
+        Assert.Contains("openssl x509", (await Assert.ThrowsAsync<OptionsException>(() => _member.StartAsync())).Message);
+        File.WriteAllBytes(_member.Company.CaFile, pem);
+        await _member.StartAsync();
+        await _member.EnableAuthAsync("ann");
+        await _member.StopAsync();
+
+        File.WriteAllBytes(_member.Company.CaFile, mixed);
+        await _member.StartAsync();
+
+        await _member.Server.ConcernAsync(ConcernKind.TlsFileInvalid, "openssl x509 -inform DER");
+        await PutAsync(_member.Connect(_member.Company.Issue("ann", "CN=ann")), "ann");
+    }
+
+    [Fact]
+    public async Task With_a_blank_file_alone_a_member_starts_and_admits_nobody()
+    {
+        await File.WriteAllTextAsync(_member.ExternalFile, "# none\n");
+        await _member.StartWithAsync([.. _member.OwnFiles, "--client-cert-auth", $"--external-ca-file={_member.ExternalFile}"]);
+
+        await _member.Server.AssertRejectsAsync(_member.Server.At.ClientPort, "certificate required", "didn't provide");
+        await _member.Server.AssertRejectsAsync(_member.Server.At.ClientPort, "unknown certificate authority", "CN=ann",
+            _member.Company.Issue("ann", "CN=ann").Load());
+    }
+
+    [Fact]
+    public async Task A_member_with_only_external_CAs_names_a_remedy_that_works()
+    {
+        await _member.StartWithAsync([.. _member.OwnFiles, $"--external-ca-file={_member.Company.CaFile}"]);
+        ExternalIssuer.Files ann = _member.Company.Issue("ann", "CN=ann");
+        await AssertFailsAsync(new Protocol.Auth.AuthClient(_member.Connect(ann)).AuthEnableAsync(new()).ResponseAsync,
+            "--trusted-ca-file. A member with neither needs a restart with that flag and --client-cert-auth");
+        await _member.StopAsync();
+
+        await _member.StartAsync();
+        await _member.EnableAuthAsync("ann");
+
+        await PutAsync(_member.Connect(ann), "ann");
+    }
+
+    [Fact]
+    public async Task A_caller_whose_CA_stays_as_an_external_one_delays_a_retirement_while_authentication_is_off()
+    {
+        ClusterSecret secret = await _member.StartWithSecretAsync();
+        File.WriteAllText(_member.SecretFile, secret.WithExternal([_member.Company.Certificate], DateTimeOffset.UtcNow).Export());
+        await _member.AddUsersAsync("app");
+        await _member.DisableAuthAsync();
+        await WatchAsync(_member.Connect(_member.Company.Issue("app", "CN=app", TimeSpan.FromDays(365))), "app");
+
+        await _member.Server.ConcernAsync(ConcernKind.SecretRotation, "(whose external CA needs `etcdctl auth enable`), root at");
+
+        await new Protocol.Auth.AuthClient(_member.Root).AuthEnableAsync(new());
+        await _member.Server.ConcernAsync(ConcernKind.SecretRotation, "still used by root at");
     }
 
     [Fact]

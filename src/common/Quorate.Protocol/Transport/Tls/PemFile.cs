@@ -243,7 +243,7 @@ internal static class PemFile
     /// their byte order marks and the zero bytes of UTF-16, and to supply a missing final line break. Lines that begin with # are
     /// dropped too, so that a block which is commented out counts neither as content nor as damage.
     /// </summary>
-    private static string DecodeBundle(byte[] content) => string.Join('\n', Decode(content).Replace("\0", "")
+    public static string DecodeBundle(byte[] content) => string.Join('\n', Decode(content).Replace("\0", "")
         .Replace('\uFEFF', '\n').Replace("\u00EF\u00BB\u00BF", "\n").Replace("\u00FF\u00FE", "\n").Replace("\u00FE\u00FF", "\n")
         .Replace("----------BEGIN", "-----\n-----BEGIN")
         .Split('\n', '\r').Where(line => line.AsSpan().TrimStart() is not ['#', ..]));

@@ -23,7 +23,7 @@ internal sealed class TrustAnchors(X509Certificate2Collection certificates)
         each => new Lazy<ParsedCertificate?>(() => ParsedCertificate.TryParse(each, out _)));
 
     // Only the time can change the verdict on a chain, so an accepted one is cached with the validity period of its path.
-    private readonly ConcurrentDictionary<string, (DateTime From, DateTime To)> _accepted = new();
+    private readonly ConcurrentDictionary<string, (DateTime From, DateTime To, X509Certificate2 Anchor)> _accepted = new();
     private readonly ConcurrentDictionary<string, bool> _usedKeys = new();
 
     public X509Certificate2Collection Certificates => certificates;
@@ -46,11 +46,18 @@ internal sealed class TrustAnchors(X509Certificate2Collection certificates)
     /// <param name="sent">The certificate, followed by the others that came with it, in any order.</param>
     /// <param name="usage">The OID of the extended key usage.</param>
     /// <param name="now">The time in UTC.</param>
-    public string? GetError(IReadOnlyList<X509Certificate2> sent, string usage, DateTime now)
+    public string? GetError(IReadOnlyList<X509Certificate2> sent, string usage, DateTime now) =>
+        GetError(sent, usage, now, out _);
+
+    /// <summary>Also gives the trusted certificate at which the path of an accepted one ends; null for a refused one.</summary>
+    public string? GetError(IReadOnlyList<X509Certificate2> sent, string usage, DateTime now, out X509Certificate2? anchor)
     {
+        anchor = null;
         string key = CacheKey(sent, usage);
-        if (_accepted.TryGetValue(key, out (DateTime From, DateTime To) valid) && valid.From <= now && now <= valid.To)
+        if (_accepted.TryGetValue(key, out (DateTime From, DateTime To, X509Certificate2 Anchor) valid)
+            && valid.From <= now && now <= valid.To)
         {
+            anchor = valid.Anchor;
             return null;
         }
 
@@ -81,8 +88,12 @@ internal sealed class TrustAnchors(X509Certificate2Collection certificates)
             _accepted.Clear();
         }
 
-        _usedKeys[builder.Path[^1].Certificate.GetPublicKeyString()] = true;
-        _accepted[key] = (builder.Path.Max(each => each.NotBefore), builder.Path.Min(each => each.NotAfter));
+        // If the caller's own certificate is the trusted one, the path has an object that does not outlive the handshake.
+        ParsedCertificate last = builder.Path[^1];
+        anchor = WithSubject(last.Subject)
+            .First(each => each.Certificate.RawDataMemory.Span.SequenceEqual(last.Certificate.RawDataMemory.Span)).Certificate;
+        _usedKeys[anchor.GetPublicKeyString()] = true;
+        _accepted[key] = (builder.Path.Max(each => each.NotBefore), builder.Path.Min(each => each.NotAfter), anchor);
         return null;
     }
 

@@ -1,6 +1,7 @@
 using Quorate.Diagnostics.Logging;
 using Quorate.Http.Tls;
 using Quorate.Replication.Running;
+using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Hosting.Certificates;
 
@@ -36,7 +37,7 @@ internal sealed class CallerMonitor(Member member, TlsFiles peers, TlsFiles clie
         if (isServing && !member.Auth.IsEnabled && clients.ReadAuthorities()!.HasOnlyExternal)
         {
             concerns.Add(new Concern(ConcernKind.Other, 0, "The callers of external CAs are refused, because authentication is "
-                + "disabled. Add users for all clients, and run `etcdctl auth enable`"));
+                + $"disabled; {ExternalCallerGuard.Remedy}"));
         }
 
         return concerns;
@@ -45,7 +46,7 @@ internal sealed class CallerMonitor(Member member, TlsFiles peers, TlsFiles clie
     private void CloseUntrusted(TlsFiles port)
     {
         IEnumerable<CallerCertificateRegistry.Caller> closed =
-            port.Callers?.CloseUntrusted(port.ReadAuthorities()!, admitsExternal: member.Auth.IsEnabled) ?? [];
+            port.Callers?.CloseUntrusted(port.ReadAuthorities()!, port.AdmitsExternal()) ?? [];
         foreach (CallerCertificateRegistry.Caller caller in closed.Where(each => !each.HoldsSecret && !each.IsDialed))
         {
             log.Warn("closing a connection whose CA has been retired", ("owner", $"{caller}"), ("issuer", caller.Issuer));

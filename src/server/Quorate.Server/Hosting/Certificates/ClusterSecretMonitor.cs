@@ -13,7 +13,7 @@ namespace Quorate.Server.Hosting.Certificates;
 /// use a previous CA or an expiring certificate. It also warns if the cluster allows plain HTTP or has authentication disabled.
 /// </summary>
 internal sealed class ClusterSecretMonitor(Member member, ClusterSecretFlags flags, ReloadingFile<ClusterSecret> file,
-    CallerCertificateRegistry peers, CallerCertificateRegistry clients, EtcdLog log)
+    TlsFiles peers, TlsFiles clients, EtcdLog log)
 {
     private ClusterSecret? _last;
     private bool _wasReady;
@@ -30,26 +30,30 @@ internal sealed class ClusterSecretMonitor(Member member, ClusterSecretFlags fla
         }
 
         string[] current = [secret.Peers.Certificate.Subject, secret.Clients.Certificate.Subject];
-        IEnumerable<CallerCertificateRegistry.Caller> previous = peers.List().Concat(clients.List())
-            .Where(each => !current.Contains(each.Issuer)).OrderBy(each => each.Owner, StringComparer.Ordinal);
+        IEnumerable<string> previous = secret.TrustsPrevious ? ListCutOff(peers).Concat(ListCutOff(clients)) : [];
         member.Findings.Secret = new SecretReport
         {
             Generation = secret.Generation,
             Fingerprint = secret.Fingerprint,
             TrustsPrevious = secret.TrustsPrevious,
             ExternalChanged = secret.ExternalChanged,
-            PreviousCallers = { previous.Select(each => $"{each}").Distinct().Take(CallerMonitor.MaxCallers) },
+            PreviousCallers = { previous.Order(StringComparer.Ordinal).Distinct().Take(CallerMonitor.MaxCallers) },
         };
         return
         [
             .. FindGaps(),
-            .. peers.ListExpiring().Concat(clients.ListExpiring()).Where(each => current.Contains(each.Issuer))
+            .. peers.Callers!.ListExpiring().Concat(clients.Callers!.ListExpiring()).Where(each => current.Contains(each.Issuer))
                 .OrderBy(each => each.Expiry.End).ThenBy(each => each.Owner, StringComparer.Ordinal)
                 .DistinctBy(each => each.Owner).Take(CallerMonitor.MaxCallers)
                 .Select(each => new Concern(ConcernKind.CertificateExpiring, 0, $"The certificate with which {each.Owner} "
                     + $"connects {each.Expiry.Describe(now)}. Renew it with `etcdctl cluster issue`, and restart that program")),
         ];
     }
+
+    /// <summary>Describes the callers of a port that would lose their access if the previous CAs were retired now.</summary>
+    private static IEnumerable<string> ListCutOff(TlsFiles port) =>
+        port.Callers!.ListCutOffBy(port.ReadAuthoritiesAfterRetirement(), port.AdmitsExternal())
+            .Select(each => each.IsExternal ? $"{each} (whose external CA needs `etcdctl auth enable`)" : $"{each}");
 
     private IEnumerable<Concern> FindGaps()
     {

@@ -26,7 +26,7 @@ internal sealed class TlsCertificateInspector(string name, ICertificateSource? o
     public string CrlFile { get; init; } = "";
 
     /// <inheritdoc cref="TlsFiles.ExternalCas"/>
-    public ReloadingFile<X509Certificate2Collection>? ExternalCas { get; init; }
+    public ExternalCaFile? ExternalCas { get; init; }
 
     /// <summary>Returns whether peers verify the certificate when the member calls them.</summary>
     public Func<bool>? IsVerifiedAsClient { get; init; }
@@ -101,6 +101,17 @@ internal sealed class TlsCertificateInspector(string name, ICertificateSource? o
         {
             yield return "keeps using the earlier content of a file, and so still trusts all earlier CAs, also those that you "
                 + $"have removed. Repair it before a restart: {error.Message}";
+        }
+
+        if (ExternalCas is { IsDeleted: true })
+        {
+            yield return "trusts no CA of --external-ca-file, because the file is missing. Restore it before a restart, or "
+                + "create an empty one";
+        }
+
+        if (ExternalCas?.UnreadPart is { } unread)
+        {
+            yield return $"does not trust every CA of --external-ca-file: {unread}";
         }
 
         if (anchors is { IsIncomplete: true })

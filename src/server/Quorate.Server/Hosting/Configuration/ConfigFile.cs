@@ -140,7 +140,7 @@ internal sealed class ConfigFile
 
     /// <summary>
     /// Throws if a key that restricts access has no effect, because of its spelling, section or document, and no other key makes
-    /// up for it.
+    /// up for it. It only records a key that resembles external-ca-file more loosely.
     /// </summary>
     private void RefuseLostRestrictions(YamlValue section, string sections, ServerFlags effective)
     {
@@ -156,6 +156,13 @@ internal sealed class ConfigFile
             {
                 throw ErrorAt(line, $"{name} would be ignored, although it restricts access; set {lost.Place} "
                     + "of the first YAML document, or remove it");
+            }
+
+            Flag<string> external = effective.Security.ExternalCaFile;
+            if (external.Value.Length == 0 && LooseTextOf(value).Length > 0 && AccessRestriction.SuggestsExternalCas(name))
+            {
+                _result.Misspellings.Add($"{_path} line {line}: {name} is ignored; set "
+                    + $"{AccessRestriction.All.Single(each => each.Flag.Name == external.Name).Place}, or remove it");
             }
 
             RefuseLostRestrictions(value, $"{sections}{name}.", effective);

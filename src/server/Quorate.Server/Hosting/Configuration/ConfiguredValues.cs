@@ -15,6 +15,9 @@ internal sealed class ConfiguredValues
     /// <summary>The file, line and key of each value that comes from a file, by the flag's name.</summary>
     public Dictionary<string, string> Places { get; } = [];
 
+    /// <summary>Describes each key that is not read, but may be meant to protect the member.</summary>
+    public List<string> Misspellings { get; } = [];
+
     public void Info(string message, params (string Key, object? Value)[] fields) => Notes.Add(("info", message, fields));
 
     public void Warn(string message, params (string Key, object? Value)[] fields) => Notes.Add(("warn", message, fields));

@@ -17,13 +17,31 @@ internal static class IgnoredAccessVariables
     public static string[] FindCas(IReadOnlyDictionary<string, string> environment) =>
         Array.FindAll([ClientCa, PeerCa], name => EnvironmentVariables.Unquote(environment.GetValueOrDefault(name, "")) != "");
 
-    /// <summary>Returns a variable such as ETCD_CLUSTER_SECRET_FILE; null if there is none.</summary>
-    public static string? FindMisspeltSecret(IReadOnlyDictionary<string, string> environment)
+    /// <summary>Describes the variables, such as ETCD_CLUSTER_SECRET_FILE, whose protection the member lacks.</summary>
+    public static IEnumerable<string> FindMisspellings(IReadOnlyDictionary<string, string> environment, SecurityFlags effective,
+        bool isFromFile)
     {
-        FlagDefinition secret = ServerFlags.Defaults.Security.Secret.File.Definition;
-        return environment.Keys.Order(StringComparer.Ordinal).FirstOrDefault(name =>
-            name.StartsWith(Prefix, StringComparison.OrdinalIgnoreCase) && name != secret.Variable
-            && AccessRestriction.MeantBy(sections: "", name[Prefix.Length..].Replace("_PATH", "", StringComparison.Ordinal))
-                .Any(meant => meant.Flag == secret));
+        FlagDefinition secret = effective.Secret.File.Definition;
+        FlagDefinition external = effective.ExternalCaFile.Definition;
+        foreach (string name in environment.Keys.Order(StringComparer.Ordinal).Where(name =>
+            name.StartsWith(Prefix, StringComparison.OrdinalIgnoreCase) && name != secret.Variable && name != external.Variable))
+        {
+            string key = name[Prefix.Length..].Replace("_PATH", "", StringComparison.Ordinal);
+            if (!effective.Secret.IsUsed && AccessRestriction.MeantBy(sections: "", key).Any(meant => meant.Flag == secret))
+            {
+                yield return Describe(name, "has no cluster secret", secret);
+            }
+            else if (!effective.AsksForClientCertificate && environment[name].Length > 0
+                && AccessRestriction.SuggestsExternalCas(key))
+            {
+                yield return Describe(name, "demands no client certificates", external);
+            }
+        }
+
+        string Describe(string name, string effect, FlagDefinition meant)
+        {
+            string remedy = isFromFile ? $"set {meant.Name} in the configuration file" : $"rename it to {meant.Variable}";
+            return $"{name} is ignored, and the member {effect}; {remedy}, or remove the variable";
+        }
     }
 }

@@ -57,6 +57,17 @@ internal sealed record AccessRestriction(FlagDefinition Flag, Func<ServerFlags, 
         static bool IsOfPeers(string text) => text.Contains("peer", StringComparison.OrdinalIgnoreCase);
     }
 
+    /// <summary>
+    /// Whether a key or variable has the words "external" and "CA", as external-trusted-ca-file does. That is weaker evidence
+    /// than <see cref="MeantBy"/> gives.
+    /// </summary>
+    public static bool SuggestsExternalCas(string name)
+    {
+        string[] words = name.ToLowerInvariant().Split('-', '_', '.');
+        return words.Any(word => word == "ext" || (word.StartsWith('e') && EditDistance.Between(word, "external") <= 2))
+            && words.Any(word => word is "ca" or "cas" or "cafile" or "cacert" or "cacerts");
+    }
+
     /// <summary>Whether a value that is not used asks for this restriction, and the flags in effect lack it.</summary>
     public bool IsLost(string ignored, ServerFlags effective)
     {

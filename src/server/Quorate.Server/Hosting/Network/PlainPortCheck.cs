@@ -14,7 +14,8 @@ internal static class PlainPortCheck
     {
         (string Callers, bool Demands, IReadOnlyList<EtcdUrl> Urls)[] ports =
         [
-            ("client", options.Security.AsksForClientCertificate, options.ClientListenUrls),
+            ("client", options.Security.AsksForClientCertificate && !IneffectiveSettingsCheck.IgnoresExternalCas(options),
+                options.ClientListenUrls),
             ("peer", options.Security.AsksForPeerCertificate, options.PeerListenUrls),
         ];
         return ports

@@ -1,5 +1,4 @@
 using System.Security.Authentication;
-using System.Security.Cryptography.X509Certificates;
 using Quorate.Client.Connections;
 using Quorate.Diagnostics.Logging;
 using Quorate.Http.Tls;
@@ -25,7 +24,7 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
 
     private readonly SecurityFlags _flags = options.Security;
     private readonly ReloadingFile<ClusterSecret>? _secret = OpenSecret(options.Security.Secret, log);
-    private readonly ReloadingFile<X509Certificate2Collection>? _external = OpenExternalCas(options.Security.ExternalCaFile);
+    private readonly ExternalCaFile? _external = OpenExternalCas(options.Security.ExternalCaFile);
 
     public TlsFiles Peers =>
         field ??= _secret is null ? ForPeers() : FromSecret(secret => secret.Peers, _flags.PeerCrlFile, external: null);
@@ -63,14 +62,28 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
         (_flags.TlsMinVersion.Value == "TLS1.3" ? SslProtocols.None : SslProtocols.Tls12)
         | (_flags.TlsMaxVersion.Value == "TLS1.2" ? SslProtocols.None : SslProtocols.Tls13);
 
+    /// <summary>Checks a member without data. One with data must be able to restart, and reports the same as concerns.</summary>
+    /// <exception cref="OptionsException">The member must not start.</exception>
+    public void CheckNewMember()
+    {
+        MissingCaCheck.CheckNewMember(options);
+        IneffectiveSettingsCheck.CheckNewMember(options);
+        if (_external?.UnreadPart is { } unread)
+        {
+            throw new OptionsException($"--{_flags.ExternalCaFile.Name}: {unread}");
+        }
+    }
+
     /// <summary>
     /// Starts to monitor the certificates that the member uses, and its cluster secret if it has one, until it stops.
     /// </summary>
     public void Watch(Member member)
     {
         member.Findings.Report("missing CAs", MissingCaCheck.FindConcerns(options, member.Id));
-        ClusterSecretMonitor? secret = _secret is null ? null
-            : new ClusterSecretMonitor(member, _flags.Secret, _secret, Peers.Callers!, Clients.Callers!, log);
+        member.Findings.Report("ineffective settings", IneffectiveSettingsCheck.FindConcerns(options, member.Id));
+        Clients.AdmitsExternal = () => member.Auth.IsEnabled;
+        ClusterSecretMonitor? secret =
+            _secret is null ? null : new ClusterSecretMonitor(member, _flags.Secret, _secret, Peers, Clients, log);
         new CertificateMonitor(member, [.. ListUses(member)], new CallerMonitor(member, Peers, Clients, log), secret).Start();
     }
 
@@ -119,11 +132,11 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
         }
     }
 
-    private static ReloadingFile<X509Certificate2Collection>? OpenExternalCas(Flag<string> file)
+    private static ExternalCaFile? OpenExternalCas(Flag<string> file)
     {
         try
         {
-            return file.Value.Length == 0 ? null : new(file.Value, (content, _) => PemFile.AllAuthorities(file.Value, content));
+            return file.Value.Length == 0 ? null : new ExternalCaFile(file.Value, TimeProvider.System);
         }
         catch (IOException error)
         {
@@ -162,8 +175,7 @@ internal sealed class TlsSettingsFactory(EtcdOptions options, EtcdLog log)
         }
     }
 
-    private TlsFiles FromSecret(Func<ClusterSecret, CertificateAuthority> select, Flag<string> crlFile,
-        ReloadingFile<X509Certificate2Collection>? external)
+    private TlsFiles FromSecret(Func<ClusterSecret, CertificateAuthority> select, Flag<string> crlFile, ExternalCaFile? external)
     {
         (string path, TimeSpan lifetime) = (_flags.Secret.File.Value, _flags.Secret.CertLifetime.Value);
         return new TlsFiles

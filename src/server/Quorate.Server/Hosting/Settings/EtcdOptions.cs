@@ -51,6 +51,9 @@ internal sealed class EtcdOptions
     /// <inheritdoc cref="IgnoredAccessVariables.FindCas"/>
     public IReadOnlyList<string> IgnoredCaVariables { get; init; } = [];
 
+    /// <summary>Describes each key and variable that is not read, but may be meant to protect the member.</summary>
+    public IReadOnlyList<string> Misspellings { get; private set; } = [];
+
     public FeatureGates Gates { get; }
 
     public Version CompatVersion { get; }
@@ -175,7 +178,8 @@ internal sealed class EtcdOptions
                 Places = file.Places,
                 IgnoredCaVariables = IgnoredAccessVariables.FindCas(environment),
             };
-            options.RefuseMisspeltSecret(environment);
+            options.Misspellings = [.. file.Misspellings,
+                .. IgnoredAccessVariables.FindMisspellings(environment, options.Security, isFromFile: true)];
             options.RefuseLostRestrictions(configured, environment, path);
             options.RefuseLostData(flagsOnly.Member.DataDir, environment, path);
             return options.CheckV2Stage(isFlag: false);
@@ -193,7 +197,7 @@ internal sealed class EtcdOptions
             Notes = configured.Notes,
             IgnoredCaVariables = IgnoredAccessVariables.FindCas(environment),
         };
-        combined.RefuseMisspeltSecret(environment);
+        combined.Misspellings = [.. IgnoredAccessVariables.FindMisspellings(environment, combined.Security, isFromFile: false)];
         return combined
             .CheckV2Stage(isFlag: flagsOnly.Clustering.V2Deprecation.IsSet)
             .CheckSecret(environment.ContainsKey(secret.Definition.Variable),
@@ -235,6 +239,7 @@ internal sealed class EtcdOptions
             IsFromFile = IsFromFile,
             Places = Places,
             IgnoredCaVariables = IgnoredCaVariables,
+            Misspellings = Misspellings,
         };
     }
 
@@ -272,17 +277,6 @@ internal sealed class EtcdOptions
                 throw new OptionsException($"{(isFlag ? $"--{name}" : variable)} would be ignored beside --config-file, although "
                     + $"it restricts access; set {restriction.Place} of {path}, or remove it");
             }
-        }
-    }
-
-    private void RefuseMisspeltSecret(IReadOnlyDictionary<string, string> environment)
-    {
-        if (!Security.Secret.IsUsed && IgnoredAccessVariables.FindMisspeltSecret(environment) is { } variable)
-        {
-            FlagDefinition secret = Security.Secret.File.Definition;
-            string remedy = IsFromFile ? $"set {secret.Name} in the configuration file" : $"rename it to {secret.Variable}";
-            throw new OptionsException($"{variable} would be ignored, and the member would start without a cluster secret; "
-                + $"{remedy}, or remove the variable");
         }
     }
 
