@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
@@ -65,20 +66,24 @@ public sealed class TlsFlagTableTests : IDisposable
             Port.Auto | Port.Demand, Port.Auto | Port.Demand | Port.Ca | Port.Names | Port.Crl,
             Port.Auto | Port.Files | Port.Ca, Port.Auto | Port.Ca | Port.OutgoingFiles, Port.Files | Port.Demand,
         ];
-        List<string> wrong = [];
+        ConcurrentQueue<string> wrong = [];
+        ITestOutputHelper output = TestContext.Current.TestOutputHelper!;
         bool isFull = TestSize.Of(usual: 0, full: 1) == 1;
-        foreach (Port flags in isFull ? Enumerable.Range(0, 2 * (int)Port.OutgoingFiles).Select(each => (Port)each) : slice)
+        IEnumerable<Port> rows = isFull ? Enumerable.Range(0, 2 * (int)Port.OutgoingFiles).Select(each => (Port)each) : slice;
+        await Parallel.ForEachAsync(rows, new ParallelOptions { MaxDegreeOfParallelism = 5 }, async (flags, _) =>
         {
-            string expected = Like(flags, isPeer) is { } like ? await ObserveAsync(like, isPeer, isGo: true) : Stops;
-            string ours = await ObserveAsync(flags, isPeer, isGo: false);
-            TestContext.Current.TestOutputHelper!.WriteLine($"{flags}: {ours}");
+            // Each row has eight ports of the test's own address.
+            int port = 2379 + (8 * (int)flags);
+            string expected = Like(flags, isPeer) is { } like ? await ObserveAsync(like, isPeer, port, isGo: true) : Stops;
+            string ours = await ObserveAsync(flags, isPeer, port + 4, isGo: false);
+            output.WriteLine($"{flags}: {ours}");
             if (ours != expected)
             {
-                wrong.Add($"{flags}: {ours}, instead of: {expected}");
+                wrong.Enqueue($"{flags}: {ours}, instead of: {expected}");
             }
-        }
+        });
 
-        Assert.True(wrong.Count == 0, string.Join('\n', wrong));
+        Assert.True(wrong.IsEmpty, string.Join('\n', wrong));
     }
 
     /// <summary>Returns the flags with which etcd does what Quorate is to do; null if a new member must not start.</summary>
@@ -108,9 +113,9 @@ public sealed class TlsFlagTableTests : IDisposable
         return HasAny(Port.Demand) && !HasAny(Port.Ca | Port.Names) ? null : flags;
     }
 
-    private async Task<string> ObserveAsync(Port flags, bool isPeer, bool isGo)
+    private async Task<string> ObserveAsync(Port flags, bool isPeer, int port, bool isGo)
     {
-        await using TlsFlagMember first = TlsFlagMember.Start(ArgumentsOf(flags, isPeer, number: 0), isGo);
+        await using TlsFlagMember first = TlsFlagMember.Start(ArgumentsOf(flags, isPeer, port, number: 0), isGo);
         if (!await first.ListensAsync())
         {
             return Stops;
@@ -119,7 +124,7 @@ public sealed class TlsFlagTableTests : IDisposable
         List<string> seen = [];
         if (isPeer)
         {
-            await using TlsFlagMember second = TlsFlagMember.Start(ArgumentsOf(flags, isPeer, number: 1), isGo);
+            await using TlsFlagMember second = TlsFlagMember.Start(ArgumentsOf(flags, isPeer, port, number: 1), isGo);
             await Eventually.HoldsAsync(() => Task.FromResult(first.IsReady || first.HasRejectedCertificate),
                 () => $"{flags}: {first.Output}");
             seen.Add(first.IsReady ? Connected : "peers refuse each other");
@@ -131,17 +136,17 @@ public sealed class TlsFlagTableTests : IDisposable
 
         foreach ((string name, X509Certificate2? certificate) in _callers)
         {
-            seen.Add($"{name} {(await IsAdmittedAsync(isPeer ? 2380 : 2379, certificate) ? "in" : "out")}");
+            seen.Add($"{name} {(await IsAdmittedAsync(isPeer ? port + 1 : port, certificate) ? "in" : "out")}");
         }
 
         return string.Join(", ", seen);
     }
 
-    private string[] ArgumentsOf(Port flags, bool isPeer, int number)
+    private string[] ArgumentsOf(Port flags, bool isPeer, int port, int number)
     {
-        string PeerUrl(int of) => $"{(isPeer ? "https" : "http")}://{_address}:{2380 + (2 * of)}";
+        string PeerUrl(int of) => $"{(isPeer ? "https" : "http")}://{_address}:{port + 1 + (2 * of)}";
 
-        string client = $"{(isPeer ? "http" : "https")}://{_address}:{2379 + (2 * number)}";
+        string client = $"{(isPeer ? "http" : "https")}://{_address}:{port + (2 * number)}";
         string prefix = isPeer ? "--peer-" : "--";
         string list = isPeer ? "--peer-" : "--client-";
         (Port Flag, string Argument)[] all =
