@@ -20,7 +20,7 @@ internal sealed class TlsFlagMember : IAsyncDisposable, ILogOutput
     public bool IsReady => Output.Contains("ready to serve client requests", StringComparison.Ordinal);
 
     public bool HasRejectedCertificate => Output.Split('\n').Any(line =>
-        line.Contains("rejected connection", StringComparison.Ordinal) && line.Contains("certificate", StringComparison.Ordinal));
+        line.Contains("\"rejected ", StringComparison.Ordinal) && line.Contains("certificate", StringComparison.Ordinal));
 
     private bool HasFailed => _go?.HasExited ?? _ours!.IsFaulted;
 
