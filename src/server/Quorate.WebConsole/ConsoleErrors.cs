@@ -2,7 +2,7 @@ using System.Text;
 using System.Text.Json;
 using System.Text.Json.Nodes;
 using Grpc.Core;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.Client.Connections;
 
 namespace Quorate.WebConsole;

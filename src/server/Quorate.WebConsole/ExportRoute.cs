@@ -2,7 +2,7 @@ using System.Text;
 using System.Text.Json.Nodes;
 using Google.Protobuf;
 using Quorate.Admin.Exports;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.Protocol.KeyValues;
 
 namespace Quorate.WebConsole;

@@ -1,7 +1,7 @@
 using System.Text.Json.Nodes;
 using Google.Protobuf;
 using Quorate.Admin.Moving;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 
 namespace Quorate.WebConsole;
 

@@ -1,5 +1,5 @@
 using System.Text.Json.Nodes;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 
 namespace Quorate.WebConsole;
 

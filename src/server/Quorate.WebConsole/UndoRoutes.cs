@@ -1,6 +1,6 @@
 using System.Text.Json.Nodes;
 using Google.Protobuf;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.Client;
 
 namespace Quorate.WebConsole;

@@ -1,4 +1,4 @@
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.Client;
 using Quorate.Etcdctl.Access;
 using Quorate.Testing;

@@ -1,6 +1,6 @@
 using System.Text;
 using Google.Protobuf;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.Client;
 using Quorate.Etcdctl.Commands;
 using Quorate.Protocol;

@@ -1,5 +1,5 @@
 using System.Text.Json;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.CommandLine;
 using Quorate.Protocol.KeyValues;
 

@@ -1,4 +1,4 @@
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.CommandLine;
 
 namespace Quorate.Tools.Undo;

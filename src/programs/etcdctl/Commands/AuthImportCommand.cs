@@ -1,5 +1,5 @@
 using System.Text.Json;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;

@@ -1,7 +1,7 @@
 using System.Globalization;
 using Google.Protobuf;
 using Quorate.Admin.Observing;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;

@@ -1,5 +1,5 @@
 using Grpc.Core;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.Client;
 using Quorate.CommandLine;
 

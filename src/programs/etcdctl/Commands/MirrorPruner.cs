@@ -1,7 +1,7 @@
 using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Quorate.Admin.Exports;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Protocol.KeyValues;

@@ -1,6 +1,6 @@
 using Google.Protobuf;
 using Quorate.Admin.Moving;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Tools.Undo;

@@ -1,5 +1,5 @@
 using Google.Protobuf;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.Backup.Archive;
 using Quorate.Backup.Restore;
 using Quorate.Backup.Stores;

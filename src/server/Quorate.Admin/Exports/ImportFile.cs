@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 using Google.Protobuf;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.CommandLine;
 using Quorate.Protocol.KeyValues;
 

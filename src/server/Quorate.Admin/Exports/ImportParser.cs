@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.Json;
 using Google.Protobuf;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.CommandLine;
 using Quorate.Protocol.KeyValues;
 

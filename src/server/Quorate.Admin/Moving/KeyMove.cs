@@ -1,5 +1,5 @@
 using Google.Protobuf;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.CommandLine;
 
 namespace Quorate.Admin.Moving;

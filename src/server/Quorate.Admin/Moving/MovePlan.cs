@@ -1,5 +1,5 @@
 using System.Text;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 
 namespace Quorate.Admin.Moving;
 

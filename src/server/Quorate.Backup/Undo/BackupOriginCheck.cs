@@ -1,4 +1,4 @@
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.Backup.Archive;
 using Quorate.Backup.Archive.Records;
 using Quorate.Protocol;

@@ -4,6 +4,7 @@ using Quorate.Backup.Restore;
 using Quorate.Backup.Tests.Backups;
 using Quorate.Client;
 using Quorate.CommandLine;
+using Quorate.Tools.Tests.Plans;
 
 namespace Quorate.Backup.Tests.Undo;
 

@@ -5,7 +5,7 @@ using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.Protocol.Observing;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>Reads the quota of a member from its metrics, because the status has it only since etcd 3.6.</summary>
 internal static class QuotaMetrics

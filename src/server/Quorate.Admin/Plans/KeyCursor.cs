@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>A position in pairs that are sorted by their keys, for comparing several such sequences.</summary>
 internal sealed class KeyCursor(IAsyncEnumerable<KeyValue> pairs) : IAsyncDisposable

@@ -3,7 +3,7 @@ using System.Text;
 using Google.Protobuf;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>Compares a prefix with an earlier state of it, key by key, and finds the steps that restore that state.</summary>
 internal sealed class UndoPlanner(LivePrefixClient live, UndoTargetState target)

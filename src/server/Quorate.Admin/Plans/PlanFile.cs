@@ -1,6 +1,6 @@
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>
 /// Keeps the planned writes of an undo or an import in a temporary file between showing and writing them. That guarantees that

@@ -5,7 +5,7 @@ using Quorate.Client;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>
 /// Reads the keys with one prefix in a running cluster, and reads and writes given keys. No call needs a permission for others.

@@ -1,4 +1,4 @@
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>
 /// Recognizes the keys of a Kubernetes API server, which an undo or an import treats specially. Each such key is written in its

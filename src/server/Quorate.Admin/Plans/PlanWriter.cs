@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>
 /// Writes the planned steps of an undo, an import, a copy or a rename. Each transaction has the condition that its keys are still

@@ -1,11 +1,11 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Admin.Moving;
-using Quorate.Admin.Undo;
+using Quorate.Admin.Plans;
 using Quorate.Client;
 using Quorate.Protocol;
 
-namespace Quorate.Backup.Tests.Undo;
+namespace Quorate.Tools.Tests.Plans;
 
 /// <summary>Renames /p/ to /q/ while somebody else writes.</summary>
 public sealed class KeyMoverTests

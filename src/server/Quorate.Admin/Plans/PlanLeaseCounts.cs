@@ -1,6 +1,6 @@
 using Quorate.CommandLine;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>Counts what the steps of a plan do with leases, and says it in words.</summary>
 internal sealed class PlanLeaseCounts

@@ -4,7 +4,7 @@ using Quorate.Client;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>Reads past changes of a prefix from a running cluster, with a watch that ends at a given revision.</summary>
 internal static class LiveChangeReader

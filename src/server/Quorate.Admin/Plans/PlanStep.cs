@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>What the plan of an undo, an import, a copy or a rename does with one key.</summary>
 /// <param name="Now">The key in the cluster; null if it does not exist.</param>

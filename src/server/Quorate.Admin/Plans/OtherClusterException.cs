@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Quorate.CommandLine;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>
 /// Thrown if the earlier state that an undo is to restore, such as one from a backup, is not from this cluster's own history. The

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 using Google.Protobuf;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>Key-value pairs in a temporary file, for more data than should be in memory.</summary>
 /// <param name="file">An empty stream to use in place of a temporary file; it is disposed with this object.</param>

@@ -4,7 +4,7 @@ using Quorate.CommandLine;
 using Quorate.Diagnostics.SpaceUse;
 using Quorate.Protocol;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>
 /// Checks, before anything is written, that the steps of a plan fit into the limits of prefixes and into the database's quota.

@@ -4,7 +4,7 @@ using Quorate.Client;
 using Quorate.Testing;
 using Quorate.WebConsole;
 
-namespace Quorate.Backup.Tests.Undo;
+namespace Quorate.Tools.Tests.Plans;
 
 public sealed class ConsoleUndoTests
 {

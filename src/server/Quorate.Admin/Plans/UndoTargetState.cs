@@ -1,6 +1,6 @@
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>The state that a prefix is put back to.</summary>
 /// <param name="Revision">The revision of that state; 0 for an import, whose file has none.</param>

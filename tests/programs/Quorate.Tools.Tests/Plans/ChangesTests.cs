@@ -5,7 +5,7 @@ using Quorate.CommandLine;
 using Quorate.Protocol.KeyValues;
 using Quorate.Tools.Undo;
 
-namespace Quorate.Backup.Tests.Undo;
+namespace Quorate.Tools.Tests.Plans;
 
 /// <summary>Tests "etcdutl changes" when it reads the history of a running cluster.</summary>
 public sealed partial class ChangesTests

@@ -1,6 +1,6 @@
 using Quorate.Client;
 
-namespace Quorate.Backup.Tests.Undo;
+namespace Quorate.Tools.Tests.Plans;
 
 /// <summary>Tests "etcdutl undo" near the limits of a prefix and the quota of the cluster.</summary>
 public sealed class UndoCapacityCheckTests

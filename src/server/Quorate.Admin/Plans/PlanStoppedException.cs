@@ -1,7 +1,7 @@
 using Quorate.CommandLine;
 using Quorate.Protocol.KeyValues;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>A plan whose steps belong together cannot be written as it was shown.</summary>
 internal class PlanStoppedException(string message) : Exception(message)

@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Quorate.CommandLine;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>Formats values for one line of a terminal: quoted, with escapes, and shortened.</summary>
 internal static class ValueText

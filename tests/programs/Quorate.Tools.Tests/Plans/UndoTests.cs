@@ -3,7 +3,7 @@ using System.Text.Json;
 using Quorate.Client;
 using Quorate.CommandLine;
 
-namespace Quorate.Backup.Tests.Undo;
+namespace Quorate.Tools.Tests.Plans;
 
 /// <summary>Tests "etcdutl undo" when it reads the history of a running cluster.</summary>
 public sealed class UndoTests

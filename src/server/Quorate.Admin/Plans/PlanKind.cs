@@ -1,4 +1,4 @@
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>
 /// The wording and the one rule in which the commands with a plan differ. A plan is a list of keys to create, update, delete or

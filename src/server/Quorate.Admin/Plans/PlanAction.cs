@@ -1,4 +1,4 @@
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>What a plan does with a key, or why it skips the key.</summary>
 internal enum PlanAction

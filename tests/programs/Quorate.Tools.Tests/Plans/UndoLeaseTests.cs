@@ -1,6 +1,6 @@
 using Quorate.Client;
 
-namespace Quorate.Backup.Tests.Undo;
+namespace Quorate.Tools.Tests.Plans;
 
 /// <summary>What "etcdutl undo" does with keys that have or had a lease.</summary>
 public sealed class UndoLeaseTests

@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Quorate.Client;
 using Quorate.Protocol;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>Chooses the range of each request for the pages of a prefix.</summary>
 /// <remarks>

@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Quorate.CommandLine;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>
 /// Judges the steps of an undo, an import, a copy or a rename before anything is written, for the commands and the console alike.

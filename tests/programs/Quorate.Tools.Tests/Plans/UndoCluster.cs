@@ -6,7 +6,7 @@ using Quorate.Etcdutl.Commands;
 using Quorate.Testing;
 using Quorate.Tools.Undo;
 
-namespace Quorate.Backup.Tests.Undo;
+namespace Quorate.Tools.Tests.Plans;
 
 /// <summary>
 /// Runs a member inside the test process, and runs the commands "etcdutl changes" and "etcdutl undo" against it.

@@ -2,7 +2,7 @@ using System.Text;
 using Quorate.CommandLine;
 using Quorate.Protocol.GoSyntax;
 
-namespace Quorate.Admin.Undo;
+namespace Quorate.Admin.Plans;
 
 /// <summary>
 /// What a plan does with keys whose original lease cannot be used: it skips them, or if <c>Writes</c> is set, writes them with a
