@@ -1,4 +1,3 @@
-using Quorate.Admin.Plans;
 using Quorate.Client;
 using Quorate.Etcdctl.Access;
 using Quorate.Testing;
@@ -78,17 +77,15 @@ public sealed class AccessPlanTests
         {
             (AccessState first, ulong id) = await AccessReader.ReadAsync(client);
             AccessFile file = AccessModel.Parse(AccessModel.TextOf(AccessModel.RandomState(random, first)));
-            bool deletes = random.Next(2) == 0, hasDigest = random.Next(2) == 0;
+            bool deletes = random.Next(2) == 0;
             AccessReview Review(AccessState state) => new(state, AccessTarget.Of(state, file, deletes, null), file, deletes, id);
             AccessState wanted = Merge(first, file.State, deletes), now = first;
             HashSet<string> before = AccessModel.Allowed(first), after = AccessModel.Allowed(wanted);
-            PlanDigest digest = Review(first).Digest;
             bridges += Review(first).Plan.Bridges;
             for (int run = 0; Review(now) is { Plan.Changes.Count: > 0 } review; run++)
             {
                 Assert.True(run <= 3, "a complete run has left changes");
-                Assert.Null(hasDigest ? review.FindDifference(digest) : null);
-                IReadOnlyList<AccessChange> steps = hasDigest ? review.StepsWithRecord(digest) : review.Plan.Steps;
+                IReadOnlyList<AccessChange> steps = review.Plan.Steps;
                 int count = run < 3 ? random.Next(steps.Count + 1) : steps.Count;
                 interruptions += count < steps.Count ? 1 : 0;
                 foreach (AccessChange step in steps.Take(count))

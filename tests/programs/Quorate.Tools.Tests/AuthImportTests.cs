@@ -179,21 +179,33 @@ public sealed class AuthImportTests : IAsyncDisposable
         await RunAsync(keeping, $"// reviewed\n{Team}");
     }
 
+    [Theory]
+    [InlineData("limit set prefix /a/ --bytes=1GB")]
+    [InlineData("role revoke-permission a /a/ --prefix")]
+    public async Task A_digest_admits_no_change_of_a_value_that_the_plan_changes_too(string change)
+    {
+        await StartAsync();
+        await RunAsync("auth import - -y", Team);
+        string file = Team.Replace("1MB", "2MB").Replace("readwrite", "read");
+        string command = CommandIn(await RunAsync("auth import - --dry-run", file));
+        await RunAsync(change);
+        string before = await RunAsync("auth export");
+
+        Assert.Contains("have changed since the plan", await RunAsync(command, file, 1));
+        Assert.Equal(before, await RunAsync("auth export"));
+    }
+
     [Fact]
-    public async Task A_stopped_import_continues_with_its_digest_but_deletes_nobody_who_came_meanwhile()
+    public async Task A_stopped_import_needs_a_new_review_and_has_recorded_nothing()
     {
         await StartAsync();
         string file = Team.Replace("\"prefix\": \"/a/\"}", $"\"prefix\": \"/{new string('a', 9000)}/\"}}");
         string command = CommandIn(await RunAsync("auth import - --dry-run --delete", file));
         string stopped = await RunAsync(command, file, 1);
-        Assert.Contains("Stopped after 6 of 9 calls", stopped);
-        Assert.Equal(command, CommandIn(stopped));
-        Assert.Contains("was interrupted", await RunAsync("auth export"));
-
-        Assert.Contains("Stopped after 0 of 3 calls", await RunAsync(command, file, 1));
-        await RunAsync("user add bob:b");
+        Assert.Contains("Stopped after 4 of 6 calls", stopped);
         Assert.Contains("have changed since the plan", await RunAsync(command, file, 1));
-        await RunAsync("auth import - -y", Team);
+
+        Assert.Matches("(?s)The plan has 2 changes.*--yes is required", await RunAsync(CommandIn(stopped), file, 1));
         Assert.DoesNotContain("quorate-import", await RunAsync("role list"));
     }
 

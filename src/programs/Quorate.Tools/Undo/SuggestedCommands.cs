@@ -18,8 +18,12 @@ internal sealed class SuggestedCommands(PrefixCommandContext context)
     /// <param name="replaced">
     /// The given flags to leave out, because <paramref name="added"/> replaces them with flags that identify this very plan.
     /// </param>
-    public string Repeat(string command, FlagSet.Flag[] replaced, string[] added) => Format(command,
-        [.. Given(ConnectionFlags.Define().Concat(context.Flags.All).Except(replaced)), .. added, "--yes"], context.Arguments);
+    public string Repeat(string command, FlagSet.Flag[] replaced, string[] added) =>
+        Unconfirmed(command, replaced, [.. added, "--yes"]);
+
+    /// <summary>Like <see cref="Repeat"/>, but the command shows its plan and asks before it writes.</summary>
+    public string Unconfirmed(string command, FlagSet.Flag[] replaced, string[] added) => Format(command,
+        [.. Given(ConnectionFlags.Define().Concat(context.Flags.All).Except(replaced)), .. added], context.Arguments);
 
     /// <summary>Returns the user's command line with other arguments. It makes a new plan, and asks before it writes.</summary>
     public string Correct(string command, string[] arguments) => Format(command,

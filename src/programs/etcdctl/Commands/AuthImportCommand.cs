@@ -15,7 +15,7 @@ internal sealed class AuthImportCommand(PrefixCommandContext context)
     private static readonly Flag<bool> s_delete = Flag.Boolean("delete",
         "Also delete the users, roles and limits that are not in the file, except for the user and the role root");
     private static readonly Flag<PlanDigest?> s_digest =
-        PlanApproval.Digest.WithHelp("Digest of an earlier plan. Nothing is written unless the plan is that one, or its rest");
+        PlanApproval.Digest.WithHelp("Digest of an earlier plan. Nothing is written unless the plan is exactly that one");
 
     private readonly PlanOutput _output = new(PlanKind.Import, context.Terminal, context.IsJson, newLeaseTtl: null);
 
@@ -45,9 +45,7 @@ internal sealed class AuthImportCommand(PrefixCommandContext context)
             return ExitCodes.Success;
         }
 
-        // The command for an interrupted run must keep the digest under which that run has recorded its plan.
-        PlanDigest digest = reviewed ?? review.Digest;
-        if (!approval.IsGiven(Repeat(digest), $"Make {Count(review.Plan.Changes.Count)}?"))
+        if (!approval.IsGiven(Repeat(review.Digest), $"Make {Count(review.Plan.Changes.Count)}?"))
         {
             return reportsDifference ? ExitCodes.Differs : ExitCodes.Success;
         }
@@ -55,13 +53,15 @@ internal sealed class AuthImportCommand(PrefixCommandContext context)
         if (!approval.IsUnattended)
         {
             // The answer may have taken any time, and the order of the steps is safe only for the state that was read.
-            reviewed = digest;
+            reviewed = review.Digest;
             review = await PlanAsync(client, file, path).ConfigureAwait(false);
             Check(review, reviewed);
         }
 
-        _output.Say($"Writing. If this is interrupted, this command continues:\n{Repeat(reviewed)}");
-        await WriteAsync(client, reviewed is null ? review.Plan.Steps : review.StepsWithRecord(digest)).ConfigureAwait(false);
+        _output.Say(reviewed is null ? $"Writing. If this is interrupted, this command continues:\n{Repeat(digest: null)}"
+            : "Writing. If this is interrupted, this command shows the rest for a new review:\n"
+                + new SuggestedCommands(context).Unconfirmed("auth import", [s_digest], []));
+        await WriteAsync(client, review.Plan.Steps).ConfigureAwait(false);
         _output.Say($"Made {Count(review.Plan.Changes.Count)}.");
         return ExitCodes.Success;
     }
