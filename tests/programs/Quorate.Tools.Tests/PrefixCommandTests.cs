@@ -364,7 +364,7 @@ public sealed class PrefixCommandTests : IAsyncLifetime
     [InlineData("put /p/a newer", "Wrote 2 of 2", "")]
     [InlineData("put /p/j newer", "somebody has changed \"/p/j\"", "/s/i /s/j")]
     [InlineData("del /s/j", "somebody has deleted \"/s/j\" meanwhile, and its copy \"/p/j\" remains", "/s/i")]
-    [InlineData("del /s/i", "or somebody else has deleted \"/s/i\", whose copy \"/p/i\" remains. A copy may be all", "/s/j")]
+    [InlineData("del /s/i", "Sources that are gone already, and whose copies stay: 9.", "")]
     [InlineData("compaction 22", "revision 11 is compacted", "/s/i /s/j")]
     public async Task The_command_that_resumes_a_rename_keeps_the_protection_of_its_plan(string change, string message,
         string left)
@@ -375,8 +375,7 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         await PutAsync([.. "abcdefghij".Select(name => $"/s/{name}=1")]);
         string resume = CommandsIn(await RunAsync("rename /s/ /p/ --prefix --dry-run"))[0];
         await PutAsync([.. "abcdefghij".Select(name => $"/p/{name}=1")]);
-        IEnumerable<char> deleted = "abcdefgh".OrderBy(name => PlanWriter.RankOf(ByteString.CopyFromUtf8($"/p/{name}")));
-        await RunAsync("txn", $"\n{string.Concat(deleted.Select(name => $"del /s/{name}\n"))}\n\n");
+        await RunAsync("del /s/a /s/i");
         await RunAsync(change);
         Assert.Contains(message, await RunAsync(resume, code: left.Length == 0 ? 0 : 1));
         Assert.Equal(left, string.Join(' ', (await _client.GetPrefixAsync("/s/")).Select(pair => pair.KeyText)));
@@ -386,7 +385,7 @@ public sealed class PrefixCommandTests : IAsyncLifetime
     [Theory]
     [InlineData("del /s/b", "somebody has deleted \"/s/b\" meanwhile, and its copy \"/p/b\" remains\n")]
     [InlineData("del /s/b /s/d", "its copy \"/p/b\" remains. The same holds for 1 key after it")]
-    [InlineData("del /s/a", "whose copy \"/p/a\" remains")]
+    [InlineData("del /s/a", "its copy \"/p/a\" remains")]
     [InlineData("del /s/d", "a key was deleted since the plan, or")]
     [InlineData("del /s/e", "a key was deleted since the plan, or")]
     public async Task A_rename_that_was_interrupted_while_copying_names_the_copy_of_a_deleted_source(string change,

@@ -68,11 +68,11 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
     /// Whether the keys that were just found are those of an earlier plan, or what an interrupted rename has left of them.
     /// </summary>
     /// <remarks>
-    /// A rename deletes its sources in the order of their names, and only when all are copied. So a source that is missing behind
-    /// one that remains was deleted by somebody else. For those before it, <see cref="RenameHistory"/> tells who has deleted
-    /// them. If none remains, there is nothing to continue.
+    /// A rename deletes its sources in the order of their names, and only when all are copied. So somebody else has deleted a
+    /// source that is missing behind one that remains, or that was missing before the last copy was written. Nothing shows who
+    /// has deleted the others, so they are only counted, in <see cref="MovePlan.Gone"/>.
     /// </remarks>
-    /// <exception cref="PlanStoppedException">The copy of a source that somebody else has deleted remains, or may.</exception>
+    /// <exception cref="PlanStoppedException">The copy of a source that somebody else has deleted remains.</exception>
     public async Task<bool> ContinuesAsync(MovePlan found, PlanDigest digest, CancellationToken cancellation)
     {
         if (found.Digest == digest)
@@ -93,37 +93,51 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
 
         var whole = new MovePlan(move, _live.ClusterId, found.Revision);
         bool isBehindRemaining = false;
-        HashSet<ulong>? unmarked = null;
-        (MovedKey Key, bool IsProven)? first = null;
-        long survivors = 0;
+        long lastCopy = found.Revision, gone = 0, gaps = 0;
+        MovedKey? firstGone = null, firstGap = null;
         await foreach ((MovedKey key, KeyValue? source) in ReadPastAsync(found.Revision, cancellation).ConfigureAwait(false))
         {
-            // A destination that still has another value from before the plan is no copy.
-            if (source is null && (key.IsCopied || key.Now?.ModRevision > found.Revision)
-                && (isBehindRemaining || (found.Count > 0 && !await IsOwnDeletionAsync(key).ConfigureAwait(false))))
+            whole.Add(key);
+            if (source is not null)
             {
-                first ??= (key, isBehindRemaining);
-                survivors++;
+                isBehindRemaining = true;
+                lastCopy = Math.Max(lastCopy, key.Now?.ModRevision ?? 0);
+                continue;
             }
 
-            isBehindRemaining |= source is not null;
-            whole.Add(key);
+            // A destination that still has another value from before the plan is no copy.
+            bool hasCopy = key.IsCopied || key.Now?.ModRevision > found.Revision;
+            if (hasCopy && isBehindRemaining)
+            {
+                firstGap ??= key;
+                gaps++;
+            }
+            else if (hasCopy)
+            {
+                firstGone ??= key;
+                gone++;
+            }
         }
 
-        if (first is ({ Now: { } copy, Source: var deleted }, bool isProven))
+        if (firstGap is not null)
         {
-            throw isProven ? PlanStoppedException.AtCopyOfDeleted(deleted, copy, survivors - 1)
-                : PlanStoppedException.AtUnexplainedDeletion(deleted, copy, survivors - 1);
+            throw PlanStoppedException.AtCopyOfDeleted(firstGap.Source, firstGap.Now!, gaps - 1);
         }
 
-        MovePlan remaining = found.Count > 0 ? found : whole;
-        return whole.Digest == digest && remaining.Copied == remaining.Count;
-
-        async Task<bool> IsOwnDeletionAsync(MovedKey key)
+        if (found.Count == 0)
         {
-            unmarked ??= await RenameHistory.FindUnmarkedAsync(_live, move, found.Revision, cancellation).ConfigureAwait(false);
-            return !unmarked.Contains(PlanWriter.RankOf(key.Then.Key));
+            return whole.Digest == digest && whole.Copied == whole.Count;
         }
+
+        bool areAllCopied = found.Copied == found.Count;
+        if (firstGone is not null
+            && (!areAllCopied || await CountSourcesAsync(lastCopy, cancellation).ConfigureAwait(false) < found.Count + gone))
+        {
+            throw PlanStoppedException.AtCopyOfDeleted(firstGone.Source, firstGone.Now!, gone - 1);
+        }
+
+        found.Gone = gone;
+        return whole.Digest == digest && areAllCopied;
     }
 
     /// <summary>Writes a plan. Returns false, without a write, if it does not fit into the one transaction asked for.</summary>
@@ -180,13 +194,10 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
     }
 
     /// <summary>After a rename, returns a warning if somebody has written to the old name again; otherwise null.</summary>
-    public async Task<string?> FindLeftoversAsync(CancellationToken cancellation)
-    {
-        var request = new RangeRequest { Key = _live.Range.Key, RangeEnd = _live.Range.End, CountOnly = true };
-        return move is { IsPrefix: true, IsRename: true }
-            && await _live.ReadPageAsync(request, cancellation).ConfigureAwait(false) is { Count: > 0 and var left }
+    public async Task<string?> FindLeftoversAsync(CancellationToken cancellation) =>
+        move is { IsPrefix: true, IsRename: true }
+        && await CountSourcesAsync(revision: 0, cancellation).ConfigureAwait(false) is > 0 and var left
             ? $"Keys that somebody has written under the old name, {GoText.Quote(move.From.Span)}, meanwhile: {left}." : null;
-    }
 
     private static MovedKey Unchanged(MovedKey key, long revision) =>
         key.HasChangedAfter(revision) ? throw PlanStoppedException.At(key.Copy) : key;
@@ -287,6 +298,13 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
     private IAsyncEnumerable<(MovedKey Item, KeyValue? Now)> ReadPastAsync(long revision, CancellationToken cancellation) =>
         _live.LookUpAsync(ReadAsync(revision, cancellation), key => key.Source.Key, key => key.Source.CalculateSize(),
             cancellation);
+
+    private async Task<long> CountSourcesAsync(long revision, CancellationToken cancellation)
+    {
+        KeyRange range = _live.Range;
+        var request = new RangeRequest { Key = range.Key, RangeEnd = range.End, Revision = revision, CountOnly = true };
+        return (await _live.ReadPageAsync(request, cancellation).ConfigureAwait(false)).Count;
+    }
 
     private async Task<long> ReadHeadAsync(CancellationToken cancellation) =>
         (await _live.ReadHeadAsync(cancellation).ConfigureAwait(false)).Revision;

@@ -34,6 +34,9 @@ internal sealed class MovePlan(KeyMove move, ulong clusterId, long revision)
     /// <summary>The number of destinations that are right already.</summary>
     public long Copied { get; private set; }
 
+    /// <summary>The number of sources that were deleted before a rename was resumed, and that have a copy.</summary>
+    public long Gone { get; set; }
+
     /// <summary>Whether all keys fit into one transaction, unless the cluster has lower limits than usual.</summary>
     public bool FitsTransaction => Count == 1 || (Count <= MaxKeysAtOnce && _bytes <= MaxBytesAtOnce);
 
@@ -58,6 +61,11 @@ internal sealed class MovePlan(KeyMove move, ulong clusterId, long revision)
         if (Copied > 0)
         {
             yield return $"Copies that are there already: {Copied}.";
+        }
+
+        if (Gone > 0)
+        {
+            yield return $"Sources that are gone already, and whose copies stay: {Gone}.";
         }
 
         string name = Encoding.UTF8.GetString(move.To.Span);

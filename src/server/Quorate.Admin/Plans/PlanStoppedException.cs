@@ -14,12 +14,6 @@ internal class PlanStoppedException(string message) : Exception(message)
         $"somebody has deleted {GoText.Quote(source.Key.Span)} meanwhile, and its copy {GoText.Quote(copy.Key.Span)} remains"
         + DescribeOthers(others));
 
-    /// <summary>Like <see cref="AtCopyOfDeleted"/>, where an interrupted run of the rename may have deleted the source.</summary>
-    public static PlanStoppedException AtUnexplainedDeletion(KeyValue source, KeyValue copy, long others) => new(
-        $"the history does not show whether this rename or somebody else has deleted {GoText.Quote(source.Key.Span)}, whose copy "
-        + $"{GoText.Quote(copy.Key.Span)} remains{DescribeOthers(others)}. A copy may be all that is left of its key. A new plan "
-        + "keeps the copies, and renames the rest");
-
     /// <param name="step">Its action tells why it cannot be written.</param>
     public static PlanStoppedException At(PlanStep step)
     {

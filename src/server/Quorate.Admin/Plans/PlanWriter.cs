@@ -35,12 +35,6 @@ internal sealed class PlanWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     public static long SizeOf(PlanStep step) =>
         (2L * step.Key.Length) + (step.Then?.Value.Length ?? 0) + (step.Guard?.Key.Length ?? 0);
 
-    /// <summary>
-    /// Orders the deletions of a rename within a transaction, by the names of their copies. A resumed rename recognizes its own
-    /// deletions by that order; see <c>RenameHistory</c>.
-    /// </summary>
-    public static ulong RankOf(ByteString copy) => PlanDigest.HashOf(copy.Span);
-
     /// <summary>Writes all steps in one transaction. Returns false, without a write, if it is too large.</summary>
     /// <param name="condition">A further condition of the transaction; null for none.</param>
     /// <exception cref="PlanStoppedException">A condition has failed, and nothing was written.</exception>
@@ -323,8 +317,7 @@ internal sealed class PlanWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
     {
         var request = new TxnRequest();
         HashSet<ByteString> compared = [];
-        bool deletesSources = batch.All(step => step is { Then: null, Guard: not null });
-        foreach (PlanStep step in deletesSources ? [.. batch.OrderBy(each => RankOf(each.Guard!.Key))] : batch)
+        foreach (PlanStep step in batch)
         {
             ByteString key = step.Key;
             RequireUnchanged(key, step.Now);

@@ -132,89 +132,54 @@ public sealed class KeyMoverTests
 
     /// <summary>Steps 1 to 100 copy, and steps 101 to 150 delete in one transaction.</summary>
     [Theory]
-    [InlineData(100, "0000")]
-    [InlineData(100, "0000 0001 0002")]
-    [InlineData(101, "0050")]
-    [InlineData(101, "0050 0051")]
-    [InlineData(101, "0051 0050")]
-    [InlineData(101, "0057 0056 0055 0054 0053 0052 0051 0050")]
-    public async Task A_resumed_rename_names_the_copies_of_its_next_sources_if_somebody_has_deleted_those(int steps, string names)
+    [InlineData(100, "/p/0000", 1)]
+    [InlineData(101, "/p/005", 60)]
+    public async Task A_resumed_rename_counts_the_first_sources_if_they_are_gone(int steps, string deleted, int gone)
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
         await etcd.PutManyAsync(100);
+        string expected = (await etcd.StateAsync()).Replace("/p/", "/q/", StringComparison.Ordinal);
         var mover = new KeyMover(etcd.Client, s_rename) { MayBeRepeated = true };
         MovePlan plan = await PlanAsync(mover);
         await InterruptAsync(mover, plan, steps);
-        string[] deleted = names.Split(' ');
-        await DeleteAsync("/p/");
+        await etcd.Client.DeleteAsync(KeyRange.Prefix(deleted));
 
-        PlanStoppedException error = await Assert.ThrowsAsync<PlanStoppedException>(() => WriteAsync(mover, plan, false));
-        Assert.Contains($"whose copy \"/q/{deleted.Min()}\" remains", error.Message);
-        Assert.Equal(deleted.Length > 1, error.Message.Contains($"holds for {deleted.Length - 1} key", StringComparison.Ordinal));
-
-        await DeleteAsync("/q/");
+        (MovePlan rest, _) = await mover.PlanAsync(plan.Revision, _ => Task.CompletedTask, default);
+        Assert.True(await mover.ContinuesAsync(rest, plan.Digest, default));
+        Assert.Contains($"Sources that are gone already, and whose copies stay: {gone}.", rest.Notes());
         Assert.True(await WriteAsync(mover, plan, isAtOnce: false));
-        Assert.Equal(100 - deleted.Length, await etcd.Client.CountAsync(KeyRange.Prefix("/q/")));
-        Assert.Equal(0, await etcd.Client.CountAsync(KeyRange.Prefix("/p/")));
-
-        Task DeleteAsync(string prefix)
-        {
-            var request = new TxnRequest();
-            request.Success.AddRange(deleted.Select(name =>
-                new RequestOp { RequestDeleteRange = new() { Key = ByteString.CopyFromUtf8(prefix + name) } }));
-            return etcd.Client.CallAsync(request, EtcdClient.StartTxn, isRead: false, default);
-        }
+        Assert.Equal(expected, await etcd.StateAsync());
     }
 
     [Fact]
-    public async Task A_resumed_rename_does_not_take_the_deletions_of_another_rename_for_its_own()
+    public async Task A_resumed_rename_refuses_a_source_that_was_deleted_before_the_last_copy_until_its_copy_is_deleted()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
-        await etcd.PutManyAsync(100);
+        await etcd.PutManyAsync(3);
         var mover = new KeyMover(etcd.Client, s_rename) { MayBeRepeated = true };
         MovePlan plan = await PlanAsync(mover);
-        await InterruptAsync(mover, plan, 100);
-        var other = new KeyMover(etcd.Client, s_rename with { To = ByteString.CopyFromUtf8("/r/") });
-        await InterruptAsync(other, await PlanAsync(other), 101);
+        await etcd.PutAsync("/q/0000=v", "/q/0001=v");
+        await etcd.Client.DeleteAsync("/p/0000");
+        await etcd.PutAsync("/q/0002=v");
 
         PlanStoppedException error = await Assert.ThrowsAsync<PlanStoppedException>(() => WriteAsync(mover, plan, false));
-        Assert.Contains("whose copy \"/q/0000\" remains. The same holds for 49 keys after it", error.Message);
+        Assert.EndsWith("its copy \"/q/0000\" remains", error.Message);
+        await etcd.Client.DeleteAsync("/q/0000");
+        Assert.True(await WriteAsync(mover, plan, isAtOnce: false));
+        Assert.Equal("/q/0001=v /q/0002=v", await etcd.StateAsync());
     }
 
     [Fact]
-    public async Task A_later_rename_of_a_part_to_the_same_name_does_not_hide_the_deletions_before_it()
+    public async Task A_rename_of_Kubernetes_objects_resumes_between_its_deletions()
     {
         await using UndoCluster etcd = await UndoCluster.StartAsync();
-        await etcd.PutManyAsync(100);
+        await etcd.PutManyAsync(3, "k8s\0");
         var mover = new KeyMover(etcd.Client, s_rename) { MayBeRepeated = true };
         MovePlan plan = await PlanAsync(mover);
-        await InterruptAsync(mover, plan, 101);
-        await etcd.Client.DeleteAsync(KeyRange.Prefix("/p/005"));
-        var part = new KeyMover(etcd.Client,
-            s_rename with { From = ByteString.CopyFromUtf8("/p/006"), To = ByteString.CopyFromUtf8("/q/006") });
-        Assert.True(await WriteAsync(part, await PlanAsync(part), isAtOnce: true));
+        await InterruptAsync(mover, plan, 4);
 
-        PlanStoppedException error = await Assert.ThrowsAsync<PlanStoppedException>(() => WriteAsync(mover, plan, false));
-        Assert.Contains("whose copy \"/q/0050\" remains. The same holds for 9 keys after it", error.Message);
-    }
-
-    [Fact]
-    public async Task A_rename_resumes_after_other_writes_without_a_progress_request()
-    {
-        await using UndoCluster etcd = await UndoCluster.StartAsync();
-        await etcd.PutManyAsync(100);
-        await using FakeServer server =
-            await FakeServer.StartAsync(new ForgetfulMember(etcd.Client), new WatchesWithoutProgress(etcd.Client));
-        await using var client = new EtcdClient(Patient.Options with { Endpoints = [server.Endpoint] });
-        var mover = new KeyMover(client, s_rename) { MayBeRepeated = true };
-        MovePlan plan = await PlanAsync(mover);
-        await etcd.PutAsync("/p/brief=1");
-        await etcd.Client.DeleteAsync("/p/brief");
-        await InterruptAsync(mover, plan, 101);
-        await etcd.PutAsync("/z=1");
-
-        Assert.True(await WriteAsync(mover, plan, isAtOnce: false).WaitAsync(TimeSpan.FromMinutes(1)));
-        Assert.Equal(0, await etcd.Client.CountAsync(KeyRange.Prefix("/p/")));
+        Assert.True(await WriteAsync(mover, plan, isAtOnce: false));
+        Assert.Equal(["/q/0000", "/q/0001", "/q/0002"], (await etcd.Client.GetPrefixAsync("/")).Select(pair => pair.KeyText));
     }
 
     [Fact]
@@ -261,22 +226,6 @@ public sealed class KeyMoverTests
 
     private static Task<bool> WriteAsync(KeyMover mover, MovePlan plan, bool isAtOnce, Action<PlanStep>? report = null) =>
         mover.WriteAsync(plan.Revision, plan.Digest, isAtOnce, mover.CreateWriter(report ?? (_ => { })), default);
-
-    /// <summary>Passes a watch on, and ignores all later requests, as the proxy of Go etcd does with progress requests.</summary>
-    private sealed class WatchesWithoutProgress(EtcdClient member) : Watch.WatchBase
-    {
-        public override async Task Watch(IAsyncStreamReader<WatchRequest> requestStream,
-            IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context)
-        {
-            await requestStream.MoveNext();
-            WatchCreateRequest request = requestStream.Current.CreateRequest;
-            using var reader = new WatchReader(member, request, context.CancellationToken) { ReportsCreation = true };
-            while (true)
-            {
-                await responseStream.WriteAsync(await reader.ReadAsync());
-            }
-        }
-    }
 
     /// <summary>Passes calls on, and reports a timeout for each deletion that has succeeded.</summary>
     private sealed class ForgetfulMember(EtcdClient member) : KV.KVBase
