@@ -1,6 +1,7 @@
 using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Quorate.Client;
+using Quorate.Client.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 
@@ -24,6 +25,9 @@ internal static class LiveChangeReader
 
     private static readonly TimeSpan s_quiet = TimeSpan.FromMilliseconds(100);
 
+    /// <summary>How long to wait for further changes behind etcd's gRPC proxy.</summary>
+    private static readonly TimeSpan s_quietAtProxy = TimeSpan.FromSeconds(3);
+
     /// <summary>
     /// Returns the changes in the revisions from <c>first</c> to <c>last</c>, both inclusive. The cluster must have reached
     /// <c>last</c> already.
@@ -42,18 +46,28 @@ internal static class LiveChangeReader
         // lets the member send a revision in fragments.
         var create = new WatchCreateRequest { Key = live.Range.Key, RangeEnd = live.Range.End, StartRevision = first };
         create.Fragment = true;
+        create.WatchId = IdleWatchProgress.WatchId;
         using var watch = new WatchReader(live.Client, create, cancellation)
         {
             NeverResumes = true,
+            ReportsCreation = true,
             StartLimit = live.Client.StartLimit,
         };
+        bool isAtProxy = false;
         for (int reports = 0; reports < ReportsAtEnd;)
         {
-            WatchResponse response = await ReceiveAsync(watch).ConfigureAwait(false);
+            WatchResponse response = await (isAtProxy ? ReceiveFromProxyAsync(watch) : ReceiveAsync(watch))
+                .ConfigureAwait(false);
             if (response.Canceled)
             {
                 throw response.CompactRevision > 0 ? new EtcdCompactedException(response.CompactRevision)
                     : EtcdClient.Refusal(response.CancelReason);
+            }
+
+            if (response.Created)
+            {
+                isAtProxy = response.WatchId != IdleWatchProgress.WatchId;
+                continue;
             }
 
             foreach (Event change in response.Events.TakeWhile(change => change.Kv.ModRevision <= last))
@@ -68,6 +82,23 @@ internal static class LiveChangeReader
             }
 
             reports = reached == 0 && response.Header.Revision >= last ? reports + 1 : 0;
+        }
+    }
+
+    /// <summary>
+    /// Waits for the next response of etcd's gRPC proxy, which refuses progress requests. Only a change in or after the last
+    /// revision can show there that the list is complete.
+    /// </summary>
+    private static async Task<WatchResponse> ReceiveFromProxyAsync(WatchReader watch)
+    {
+        try
+        {
+            return await watch.ReadAsync().WaitAsync(s_quietAtProxy).ConfigureAwait(false);
+        }
+        catch (TimeoutException)
+        {
+            throw new EtcdException(StatusCode.Unimplemented,
+                "etcd's gRPC proxy cannot tell whether more changes follow, so give a member's address in --endpoints");
         }
     }
 
