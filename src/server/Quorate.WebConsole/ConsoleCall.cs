@@ -25,6 +25,14 @@ internal sealed record ConsoleCall(ConsoleCaller Caller, JsonElement Body, Actio
     public long Revision() =>
         long.TryParse(Text("revision"), out long number) ? number : throw new ArgumentException("the request has no revision");
 
+    /// <summary>The field "start": the revision before the first write of a plan to go back from; null without it.</summary>
+    public long? Start() => Text("start") switch
+    {
+        "" => null,
+        var text when long.TryParse(text, out long start) && start > 0 => start,
+        _ => throw new ArgumentException("the request has no valid revision to go back to"),
+    };
+
     public PlanDigest Digest() =>
         PlanDigest.Parse(Text("digest")) ?? throw new ArgumentException("the request has no digest of a plan");
 

@@ -23,12 +23,19 @@ internal static class ImportRoute
         (int)Math.Min(GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / ShareOfMemory, MostFileBytes);
 
     /// <summary>Sends the steps as progress. The result lists the obstacles, if any, that forbid having them written.</summary>
+    /// <remarks>With the field "start", it plans the way back from that import.</remarks>
     public static async Task<JsonObject> PlanAsync(ConsoleCall call)
     {
         using ImportFile file = ReadFile(call);
         ImportPlanner planner = CreatePlanner(file, call);
         var live = new LivePrefixClient(call.Client, planner.Scope);
         long head = (await live.ReadHeadAsync(call.Cancellation)).Revision;
+        if (call.Start() is { } start)
+        {
+            return await SentPlan.SendReverseAsync(call, live, PlanKind.Import,
+                planner.PlanAsync(live, start, call.Revision(), call.Cancellation, isOfPast: true));
+        }
+
         PlanReview review = await PlanReview.BeginAsync(live, PlanKind.Import, call.Leases().NewTtl, call.Cancellation);
         IAsyncEnumerable<PlanStep> steps = planner.PlanAsync(live, head, earlier: null, call.Cancellation);
         JsonObject result = await SentPlan.SendAsync(call, review, steps, file.Notes(showsValues: true));
@@ -73,7 +80,10 @@ internal static class ImportRoute
         try
         {
             return new ImportPlanner(file, new ImportOptions(PrefixOf("prefix"), PrefixOf("destination"), call.Flag("deletes"),
-                MayDeleteAll: false, call.Leases()));
+                MayDeleteAll: false, call.Leases())
+            {
+                Names = OptionNames.Fields,
+            });
         }
         catch (CommandException error)
         {

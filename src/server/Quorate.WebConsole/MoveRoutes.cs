@@ -16,17 +16,25 @@ internal static class MoveRoutes
     private const int ShownBytes = 16 << 20;
 
     /// <summary>Sends the steps for the first keys as progress, each with the name of its source.</summary>
+    /// <remarks>With the field "start", it plans the way back, whose steps the page has written like those of an undo.</remarks>
     public static async Task<JsonObject> PlanAsync(ConsoleCall call)
     {
         Dictionary<string, (int Keys, long Bytes)> sent = [];
 
         // The page shows what a rename would overwrite, and asks for that consent before it writes.
         KeyMove move = Read(call) with { Overwrites = true };
-        (MovePlan plan, PlanReview review) = await new KeyMover(call.Client, move).PlanAsync(null, ShowAsync, call.Cancellation);
+        var mover = new KeyMover(call.Client, move);
+        if (call.Start() is { } start)
+        {
+            return await SentPlan.SendReverseAsync(call, mover.Live, move.Kind, mover.ReplayAsync(start, call.Cancellation));
+        }
+
+        (MovePlan plan, PlanReview review) = await mover.PlanAsync(null, ShowAsync, call.Cancellation);
         JsonObject result = await PlanJson.OfReviewAsync(review, plan.Notes(), plan.Obstacles(), call.Cancellation);
         result["revision"] = plan.Revision;
         result["digest"] = $"{plan.Digest}";
         result["count"] = plan.Count;
+        result["copied"] = plan.Copied;
         result["skipped"] = plan.Skipped;
         result["overwritten"] = plan.Overwritten;
         result["isAtOnce"] = plan.FitsTransaction;
@@ -113,6 +121,7 @@ internal static class MoveRoutes
             Separator = ByteString.CopyFromUtf8(call.Text("separator")),
             Leases = call.Leases(),
             Overwrites = call.Flag("overwrites"),
+            Names = OptionNames.Fields,
         };
         if (move.FindMistake() is { } mistake)
         {

@@ -24,6 +24,15 @@ internal static class PlanJson
     {
         JsonObject json = OutcomeOf(step);
         (json["now"], json["then"]) = (Of(step.Now), Of(step.Then));
+        if (step.Heir is { } heir)
+        {
+            json["heir"] = new JsonObject
+            {
+                ["key"] = heir.Key.ToBase64(),
+                ["value"] = JsonValue.Create(heir.Value.Memory, s_base64),
+            };
+        }
+
         return json;
     }
 
@@ -31,7 +40,7 @@ internal static class PlanJson
     public static async Task<JsonObject> OfReviewAsync(PlanReview review, IEnumerable<string> notes,
         IEnumerable<string> obstacles, CancellationToken cancellation) => new()
         {
-            ["notes"] = HealthVerdictJson.Texts([.. notes, .. review.Notes()]),
+            ["notes"] = HealthVerdictJson.Texts([.. notes, .. review.Notes(OptionNames.Fields)]),
             ["obstacles"] =
                 HealthVerdictJson.Texts([.. obstacles, .. await review.FindObstaclesAsync(isPreview: true, cancellation)]),
         };
@@ -47,6 +56,7 @@ internal static class PlanJson
             PlanAction.SkipLeased => "it has a lease",
             PlanAction.SkipDenied => "you may not write it, or another key of its lease",
             PlanAction.SkipTooLarge => "it is too large for a transaction",
+            PlanAction.SkipOnlyCopy => "its old name does not get this value back",
             _ => "",
         },
     };
@@ -90,7 +100,11 @@ internal static class PlanJson
             ("update", not null, not null) => PlanAction.Update,
             ("delete", not null, null) => PlanAction.Delete,
             _ => throw new FormatException("a step is not a valid create, update or delete"),
-        }, now, then);
+        }, now, then)
+        {
+            Heir = step.TryGetProperty("heir", out JsonElement heir)
+                ? new KeyValue { Key = ReadBytes(heir, "key"), Value = ReadBytes(heir, "value") } : null,
+        };
     }
 
     private static KeyValue? ReadPair(JsonElement pair, ByteString key) => pair.ValueKind == JsonValueKind.Null ? null : new()

@@ -1,13 +1,31 @@
 using System.Text.Json.Nodes;
 using Quorate.Admin.Plans;
+using Quorate.Client;
 
 namespace Quorate.WebConsole;
 
-/// <summary>Sends the plan of an undo or an import to the page, which keeps its steps.</summary>
+/// <summary>Sends the plan of an undo, an import or a way back to the page, which keeps its steps.</summary>
 internal static class SentPlan
 {
     private const int StepsPerLine = 128;
     private const int BytesPerLine = 32 * 1024;
+
+    /// <summary>Sends the steps that revert a plan, like <see cref="SendAsync"/>.</summary>
+    /// <param name="plan">The steps that the plan had before its first write.</param>
+    public static async Task<JsonObject> SendReverseAsync(ConsoleCall call, LivePrefixClient live, PlanKind kind,
+        IAsyncEnumerable<PlanStep> plan)
+    {
+        PlanReview review = await PlanReview.BeginAsync(live, PlanKind.Reverse, newLeaseTtl: null, call.Cancellation);
+        var planner = new ReversePlanner(live, kind, call.Leases().NewTtl);
+        try
+        {
+            return await SendAsync(call, review, planner.PlanAsync(plan, call.Cancellation), notes: []);
+        }
+        catch (EtcdCompactedException)
+        {
+            throw new ArgumentException($"The history that shows what this {kind.Command} has written is compacted.");
+        }
+    }
 
     /// <summary>
     /// Sends the steps as progress, no faster than the page reads them. Returns the fields "notes" and "obstacles". The page must
@@ -23,7 +41,7 @@ internal static class SentPlan
         {
             review.Add(step);
             line.Add(step);
-            bytes += (step.Now?.CalculateSize() ?? 0) + (step.Then?.CalculateSize() ?? 0);
+            bytes += (step.Now?.CalculateSize() ?? 0) + (step.Then?.CalculateSize() ?? 0) + (step.Heir?.CalculateSize() ?? 0);
             if (line.Count == StepsPerLine || bytes >= BytesPerLine)
             {
                 await SendLineAsync();

@@ -14,7 +14,7 @@ internal static class UndoRoutes
 {
     /// <summary>
     /// Plans an undo, and sends its steps to the page as progress. The result lists the obstacles, if any, that forbid the page
-    /// to have the steps written.
+    /// to have the steps written. With the field "start", it plans the way back from that undo.
     /// </summary>
     public static async Task<JsonObject> PlanAsync(ConsoleCall call)
     {
@@ -29,13 +29,21 @@ internal static class UndoRoutes
         var planner = new UndoPlanner(live, UndoTargetState.InHistory(live, revision, until, call.Cancellation));
         try
         {
+            if (call.Start() is { } start)
+            {
+                return await SentPlan.SendReverseAsync(call, live, PlanKind.Undo,
+                    planner.PlanAsync(live.ReadAsync(start, mayAdvance: false, call.Cancellation), call.Cancellation));
+            }
+
             PlanReview review = await PlanReview.BeginAsync(live, PlanKind.Undo, newLeaseTtl: null, call.Cancellation);
-            return await SentPlan.SendAsync(call, review, planner.PlanAsync(head, call.Cancellation), notes: []);
+            JsonObject result = await SentPlan.SendAsync(call, review, planner.PlanAsync(head, call.Cancellation), notes: []);
+            result["until"] = until == 0 ? head : until;
+            return result;
         }
         catch (EtcdCompactedException)
         {
             throw new ArgumentException(
-                $"Revision {revision} is compacted. With --from, the command below reads it from a backup.");
+                $"Revision {revision} is compacted. The command below reads it from a backup if you add --from.");
         }
         catch (OtherClusterException error)
         {
@@ -69,7 +77,6 @@ internal static class UndoRoutes
         {
             await call.SendAsync(new JsonObject
             {
-                ["after"] = writer.LastRevision,
                 ["written"] = done.Count(step => step.Writes),
                 ["skipped"] = new JsonArray([.. done.Where(step => !step.Writes).Select(PlanJson.OutcomeOf)]),
             });

@@ -18,6 +18,8 @@ public sealed class BulkWriteTests : IAsyncLifetime
         ["siblings"] = test => test.SiblingsAsync(),
         ["a conflict"] = test => test.ConflictAsync(),
         ["a repeat"] = test => test.RepeatAsync(),
+        ["going back"] = test => test.GoingBackAsync(isInterrupted: false),
+        ["going back after an interruption"] = test => test.GoingBackAsync(isInterrupted: true),
         ["a full quota"] = test => test.FullQuotaAsync(),
         ["a denied key"] = test => test.DeniedKeyAsync(),
         ["a large key"] = test => test.LargeKeyAsync(),
@@ -102,12 +104,29 @@ public sealed class BulkWriteTests : IAsyncLifetime
         await RunAsync(CommandIn(output), code: _verb == "rename" ? 1 : 0);
         Assert.Equal(("a=1 b=2 c=3", revision + 1), (await StateAsync("/p/"), await _client.PutAsync("/other", "")));
 
-        foreach (string reverse in CommandsIn(output[output.IndexOf("To undo this", StringComparison.Ordinal)..]))
-        {
-            await RunAsync($"{reverse} -y");
-        }
-
+        await RunAsync($"{CommandsIn(output).Last()} -y");
         Assert.Equal(("", _verb == "undo" ? "" : "a=1 b=2 c=3"), (await StateAsync("/p/"), await StateAsync("/s/")));
+    }
+
+    /// <summary>Others write, lock and delete under both prefixes, before and after the plan's writes.</summary>
+    private async Task GoingBackAsync(bool isInterrupted)
+    {
+        string command = await PrepareAsync("/", "a=1", "b=2", "c=3", "d=4", "e=5", "f=6");
+        string plan = await RunAsync($"{command} --dry-run");
+        await RunAllAsync("put /p/early theirs", "put /p/doomed theirs", $"put /p/lock/{Lease} held --lease={Lease}",
+            "user add root:p", "user add ann:p", "role add r", "user grant-role ann r", "role grant-permission r read / --prefix",
+            "role grant-permission r write /s/ --prefix", $"role grant-permission r write /p/a /p/{(isInterrupted ? 'e' : 'g')}",
+            "auth enable");
+        string output = await RunAsync($"{CommandIn(plan)} --user=ann:p", code: isInterrupted ? 1 : 0);
+        await RunAllAsync("auth disable --user=root:p", "put /p/b theirs", "del /p/c", "del /p/doomed", "put /p/late theirs",
+            $"put /p/job/{Lease} held --lease={Lease}", "put /s/late theirs");
+
+        string back = CommandsIn(output).Last().Replace(" --user=ann", "");
+        Assert.Matches("(?s)skip    \"/p/b\"  it was changed later.*--yes is required", await RunAsync(back, code: 1));
+        await RunAsync($"{back} -y");
+        Assert.Equal("b=theirs early=theirs job/7=held late=theirs lock/7=held", await StateAsync("/p/"));
+        Assert.Equal($"{(_verb == "undo" ? "" : "a=1 b=2 c=3 d=4 e=5 f=6 ")}late=theirs", await StateAsync("/s/"));
+        Assert.Contains("0 to create, 0 to update, 0 to delete, 1 to skip", await RunAsync($"{back} -y"));
     }
 
     /// <summary>These keys would fit one transaction with the usual limits, which would raise the alarm all the same.</summary>
@@ -184,6 +203,14 @@ public sealed class BulkWriteTests : IAsyncLifetime
             ("ETCDCTL_ENDPOINTS", _client.Options.Endpoints[0]));
         Assert.True(actual == code, output + error);
         return code == 0 ? output : output + error;
+    }
+
+    private async Task RunAllAsync(params string[] lines)
+    {
+        foreach (string line in lines)
+        {
+            await RunAsync(line);
+        }
     }
 
     private async Task<string> StateAsync(string prefix) => string.Join(' ',

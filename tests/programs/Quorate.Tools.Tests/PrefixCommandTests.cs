@@ -176,7 +176,7 @@ public sealed class PrefixCommandTests : IAsyncLifetime
         string output = await RunAsync($"{import} --yes --delete", file);
         Assert.Equal("a=1 b= c=3", await StateAsync());
         Assert.EndsWith("delete  \"/p/x\"\n", await RunAsync("changes /p/"));
-        await RunAsync($"{CommandsIn(output)[^1]} --yes");
+        await RunAsync($"{CommandsIn(output)[^1]} --yes", file);
         Assert.Equal("a=1 b= c=3 x=9", await StateAsync());
     }
 

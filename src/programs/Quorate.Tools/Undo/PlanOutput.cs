@@ -172,6 +172,7 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
             PlanAction.SkipLeaseEnded => ("skip", "leaseEnded"),
             PlanAction.SkipDenied => ("skip", "denied"),
             PlanAction.SkipLeased => ("skip", "leased"),
+            PlanAction.SkipOnlyCopy => ("skip", "onlyCopy"),
             _ => ("skip", "tooLarge"),
         };
         json.WriteString("type", type);
@@ -219,6 +220,7 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
             PlanAction.SkipLeased when step.Guard is { Lease: not 0 } => $"skip    {key}  its source has a lease",
             PlanAction.SkipLeased =>
                 $"skip    {key}  it has a lease in the {(step.Now is { Lease: not 0 } ? "cluster" : "file")}",
+            PlanAction.SkipOnlyCopy => $"skip    {key}  its old name does not get this value back",
             PlanAction.SkipDenied =>
                 $"skip    {key}  this user may not write it, or another key of its {LeaseName(step.Then!.Lease)}",
             _ => $"skip    {key}  it is too large for a transaction of this cluster (--max-request-bytes)",

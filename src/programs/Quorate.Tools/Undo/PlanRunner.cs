@@ -1,4 +1,3 @@
-using Google.Protobuf;
 using Quorate.Admin.Plans;
 using Quorate.CommandLine;
 
@@ -9,12 +8,12 @@ namespace Quorate.Tools.Undo;
 /// </summary>
 internal sealed class PlanRunner : IDisposable
 {
-    private readonly SuggestedCommands _commands;
+    private readonly long? _givenStart;
 
     public PlanRunner(PrefixCommandContext context, PlanKind kind, LeasePolicy leases)
     {
         Kind = kind;
-        _commands = new(context);
+        _givenStart = context.Flags.Get(WayBack.Start);
         NewLeaseTtl = leases.NewTtl;
         Output = new(kind, context.Terminal, context.IsJson, leases.NewTtl);
         Approval = new(context, Output);
@@ -35,7 +34,7 @@ internal sealed class PlanRunner : IDisposable
     /// <exception cref="CommandException">The plan has an obstacle.</exception>
     public async Task ReviewAsync(PlanReview review, IEnumerable<string> obstacles, CancellationToken cancellation)
     {
-        foreach (string note in review.Notes())
+        foreach (string note in review.Notes(OptionNames.Flags))
         {
             Output.Say(note);
         }
@@ -48,16 +47,33 @@ internal sealed class PlanRunner : IDisposable
         }
     }
 
-    /// <summary>Returns the commands, one on each line, that undo the plan's writes under some prefixes, in this order.</summary>
-    /// <param name="until">The last revision to undo; 0 for all.</param>
-    public string Reverse(PlanReview review, ByteString[] prefixes, long before, long until) =>
-        string.Join('\n', prefixes.Select(prefix => _commands.Reverse(prefix, before, until, review.HasLeases)));
+    /// <summary>
+    /// Prints the commands that continue and that go back. That precedes the first write, because the process may be killed at
+    /// any time.
+    /// </summary>
+    /// <param name="head">The current revision.</param>
+    /// <returns>What to say when the plan is written; null if this is the way back itself.</returns>
+    public string? Announce(PlanCommands commands, long head)
+    {
+        if (Kind == PlanKind.Reverse)
+        {
+            Output.Say($"Writing. If this is interrupted, this command continues:\n{commands.Write}");
+            return null;
+        }
+
+        // A resumed run keeps the start of the first one, so that the way back covers both.
+        long start = _givenStart ?? head;
+        Output.Say("Writing. If this is interrupted, the first command continues, and the second one goes back:\n"
+            + $"{commands.Resume(start)}\n{commands.Reverse(start)}");
+        return $"To undo this {Kind.Command}, as long as revision {commands.OldestRevision ?? start} is not compacted:\n"
+            + commands.Reverse(start);
+    }
 
     /// <summary>Waits for the writes of a plan, and prints their result and how to undo them.</summary>
     /// <param name="before">A revision before the first write.</param>
-    /// <param name="prefixes">Those of the written keys, in the order in which they should be undone.</param>
+    /// <param name="wayBack">From <see cref="Announce"/>.</param>
     /// <exception cref="CommandException">The plan was written only in part.</exception>
-    public async Task FinishAsync(Task writing, PlanWriter writer, PlanReview review, long before, ByteString[] prefixes)
+    public async Task FinishAsync(Task writing, PlanWriter writer, long before, string? wayBack)
     {
         await writing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         Output.EndWriting(writing.IsCanceled ? new OperationCanceledException() : writing.Exception?.InnerException, json =>
@@ -82,10 +98,9 @@ internal sealed class PlanRunner : IDisposable
                 + $"above. {Kind.SpaceAdvice}");
         }
 
-        if (Output.Written > 0)
+        if (Output.Written > 0 && wayBack is not null)
         {
-            Output.Say($"To undo this {Kind.Command}, as long as revision {before} is not compacted:\n"
-                + Reverse(review, prefixes, before, writer.LastRevision));
+            Output.Say(wayBack);
         }
 
         if (Output.Skipped > 0)

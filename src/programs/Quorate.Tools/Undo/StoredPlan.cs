@@ -3,7 +3,7 @@ using Quorate.CommandLine;
 
 namespace Quorate.Tools.Undo;
 
-/// <summary>The plan of an undo or an import, whose steps wait in a temporary file between being shown and written.</summary>
+/// <summary>A plan whose steps wait in a temporary file between being shown and written.</summary>
 internal sealed class StoredPlan(PlanRunner runner, LivePrefixClient live, PlanReview review) : IDisposable
 {
     private readonly PlanFile _writes = new();
@@ -29,12 +29,9 @@ internal sealed class StoredPlan(PlanRunner runner, LivePrefixClient live, PlanR
     }
 
     /// <summary>Reviews the steps, asks for confirmation, and writes them.</summary>
-    /// <param name="repeat">
-    /// The command line that writes the same steps, which is suggested after a dry run and for an interrupted run.
-    /// </param>
     /// <param name="check">Checks that the plan still holds after the user has answered, which may have taken any time.</param>
     /// <exception cref="CommandException">The plan has an obstacle, was not confirmed, or was written only in part.</exception>
-    public async Task ApplyAsync(string repeat, Func<Task>? check, CancellationToken cancellation)
+    public async Task ApplyAsync(PlanCommands commands, Func<Task>? check, CancellationToken cancellation)
     {
         foreach (PlanStep step in _writes.Read())
         {
@@ -42,7 +39,7 @@ internal sealed class StoredPlan(PlanRunner runner, LivePrefixClient live, PlanR
         }
 
         await runner.ReviewAsync(review, [], cancellation).ConfigureAwait(false);
-        if (_writes.Count == 0 || !runner.Approval.IsGiven(repeat))
+        if (_writes.Count == 0 || !runner.Approval.IsGiven(commands.Write))
         {
             return;
         }
@@ -54,14 +51,11 @@ internal sealed class StoredPlan(PlanRunner runner, LivePrefixClient live, PlanR
                 await check().ConfigureAwait(false);
             }
 
-            // The commands to continue and to go back are printed before the first write, because the process may be killed at
-            // any time.
             long before = (await live.ReadHeadAsync(cancellation).ConfigureAwait(false)).Revision;
-            runner.Output.Say("Writing. If this is interrupted, the first command continues, and the second one goes back:\n"
-                + $"{repeat}\n{runner.Reverse(review, [live.Prefix], before, until: 0)}");
+            string? wayBack = runner.Announce(commands, before);
             var writer = new PlanWriter(live, runner.NewLeaseTtl, runner.Output.ShowDone) { IsStrict = runner.Kind.IsStrict };
-            await runner.FinishAsync(writer.WriteAsync(_writes.Read().ToAsyncEnumerable(), cancellation), writer, review, before,
-                [live.Prefix]).ConfigureAwait(false);
+            await runner.FinishAsync(writer.WriteAsync(_writes.Read().ToAsyncEnumerable(), cancellation), writer, before, wayBack)
+                .ConfigureAwait(false);
         }
         catch (PlanStoppedException error)
         {

@@ -1,4 +1,3 @@
-using Google.Protobuf;
 using Quorate.CommandLine;
 
 namespace Quorate.Tools.Undo;
@@ -31,18 +30,6 @@ internal sealed class SuggestedCommands(PrefixCommandContext context)
         arguments);
 
     /// <summary>
-    /// Returns an "undo" command line that puts a prefix back to a revision. Unless <c>until</c> is 0, it undoes only the changes
-    /// up to and including that revision.
-    /// </summary>
-    /// <param name="hasLeases">Whether the changes involve keys with leases, which an undo would skip by default.</param>
-    public string Reverse(ByteString prefix, long revision, long until, bool hasLeases) => Format("undo",
-    [
-        .. Given(ConnectionFlags.Define()), .. (string[])(prefix.IsEmpty ? ["--all-keys"] : []), $"--revision={revision}",
-        .. (string[])(until == 0 ? [] : [$"--until-revision={until}"]),
-        .. (string[])(hasLeases ? ["--leased-keys=overwrite"] : []),
-    ], prefix.IsEmpty ? [] : [GoText.FromBytes(prefix.Span)]);
-
-    /// <summary>
     /// Returns the flags that were on the command line. Values from the environment are left out, because etcdctl refuses most
     /// flags while their variable is set.
     /// </summary>
@@ -71,6 +58,6 @@ internal sealed class SuggestedCommands(PrefixCommandContext context)
 
     private string Format(string command, string[] flags, IReadOnlyList<string> arguments) =>
         $"  {string.Concat(Variables())}" + ShellCommandText.Format(
-            [context.Program, .. command.Split(' '), .. flags, .. (string[])(arguments is [['-', _, ..]] ? ["--"] : []),
-                .. arguments]);
+            [context.Program, .. command.Split(' '), .. flags,
+                .. (string[])(arguments.Any(word => word is ['-', _, ..]) ? ["--"] : []), .. arguments]);
 }

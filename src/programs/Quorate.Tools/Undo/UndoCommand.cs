@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Quorate.Admin.Plans;
 using Quorate.Client;
 using Quorate.CommandLine;
+using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Tools.Undo;
 
@@ -33,7 +34,7 @@ internal sealed class UndoCommand(PrefixCommandContext context)
     private readonly LeasePolicy _leases = context.Flags.Get(s_endedLeases);
 
     public static FlagSet Flags(FlagSet flags) => flags.Add(s_revision, s_time, s_until, s_allKeys, s_endedLeases,
-        s_overwritesLeased, PlanApproval.DryRun, PlanApproval.Yes, CommonFlags.SimpleOrJson);
+        s_overwritesLeased, WayBack.Reverse, WayBack.Start, PlanApproval.DryRun, PlanApproval.Yes, CommonFlags.SimpleOrJson);
 
     public static Task<int> RunAsync(PrefixCommandContext context) => new UndoCommand(context).UndoAsync(CancellationToken.None);
 
@@ -44,12 +45,22 @@ internal sealed class UndoCommand(PrefixCommandContext context)
             throw CommandException.BadArguments(problem);
         }
 
+        long? start = WayBack.StartOf(context.Flags);
         using var runner = new PlanRunner(context, PlanKind.Undo, _leases);
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         var live = new LivePrefixClient(client, _prefix);
-        using StoredPlan plan = await StoredPlan.BeginAsync(runner, live, cancellation).ConfigureAwait(false);
-        string repeat = await PlanAsync(live, runner, plan, cancellation).ConfigureAwait(false);
-        await plan.ApplyAsync(repeat, check: null, cancellation).ConfigureAwait(false);
+        var choice = new RequestedUndoTarget(_moment, _until, await live.ReadHeadAsync(cancellation).ConfigureAwait(false));
+        try
+        {
+            await (start is { } revision ? GoBackAsync(live, choice, runner, revision, cancellation)
+                : ApplyAsync(live, choice, runner, cancellation)).ConfigureAwait(false);
+        }
+        catch (OtherClusterException error)
+        {
+            throw new CommandException(ExitCodes.Error, "the backup is from another cluster, or from before a restore: "
+                + $"{error.Message}. Nothing was written. To use it anyway, add --other-cluster");
+        }
+
         return ExitCodes.Success;
     }
 
@@ -62,49 +73,73 @@ internal sealed class UndoCommand(PrefixCommandContext context)
         _ => null,
     };
 
-    /// <summary>
-    /// Finds the state to go back to, and adds the steps to the plan, which prints them without writing them. Returns a command
-    /// line that names the plan's exact revisions, so that it applies the same plan later.
-    /// </summary>
-    private async Task<string> PlanAsync(LivePrefixClient live, PlanRunner runner, StoredPlan plan,
+    /// <summary>Finds the state to go back to, and the further flags that name it exactly.</summary>
+    private async Task<(UndoTargetState Target, string[] Flags)> FindTargetAsync(LivePrefixClient live,
+        RequestedUndoTarget choice, PlanRunner runner, CancellationToken cancellation)
+    {
+        bool isUnattended = runner.Approval.IsUnattended;
+        (UndoTargetState target, string[] flags) = context.Backup is { } backup
+            ? await backup.FindTargetAsync(live, choice, runner.Output, cancellation).ConfigureAwait(false)
+            : (await choice.FromClusterAsync(live, runner.Output, isUnattended, cancellation).ConfigureAwait(false), []);
+        return (target with
+        {
+            WritesWithoutTheirLease = _leases.Writes,
+            OverwritesLeasedKeys = context.Flags.Get(s_overwritesLeased),
+        }, flags);
+    }
+
+    private async Task ApplyAsync(LivePrefixClient live, RequestedUndoTarget choice, PlanRunner runner,
         CancellationToken cancellation)
     {
-        var choice = new RequestedUndoTarget(_moment, _until, await live.ReadHeadAsync(cancellation).ConfigureAwait(false));
-        PlanOutput output = runner.Output;
-        bool isUnattended = runner.Approval.IsUnattended;
-        UndoTargetState? target = null;
+        using StoredPlan plan = await StoredPlan.BeginAsync(runner, live, cancellation).ConfigureAwait(false);
+        (UndoTargetState target, string[] source) = await FindTargetAsync(live, choice, runner, cancellation)
+            .ConfigureAwait(false);
+        long until = _until > 0 ? _until : choice.Head.Revision;
+        runner.Output.Say($"Plan to put {(_prefix.IsEmpty ? "all keys" : $"the prefix {GoText.Quote(_prefix.Span)}")} back to "
+            + $"revision {target.Revision}, by undoing the changes up to revision {until}:");
         try
         {
-            (target, string[] source) = context.Backup is { } backup
-                ? await backup.FindTargetAsync(live, choice, output, cancellation).ConfigureAwait(false)
-                : (await choice.FromClusterAsync(live, output, isUnattended, cancellation).ConfigureAwait(false), []);
-            long until = _until > 0 ? _until : choice.Head.Revision;
-            output.Say($"Plan to put {(_prefix.IsEmpty ? "all keys" : $"the prefix {GoText.Quote(_prefix.Span)}")} back to "
-                + $"revision {target.Revision}, by undoing the changes up to revision {until}:");
-            var planner = new UndoPlanner(live, target with
-            {
-                WritesWithoutTheirLease = _leases.Writes,
-                OverwritesLeasedKeys = context.Flags.Get(s_overwritesLeased),
-            });
-            await plan.AddAsync(planner.PlanAsync(choice.Head.Revision, cancellation)).ConfigureAwait(false);
-            output.EndPlan(json =>
-            {
-                json.WriteNumber("revision", target.Revision);
-                json.WriteNumber("untilRevision", until);
-            });
-            return new SuggestedCommands(context).Repeat("undo", [s_revision, s_time, s_until],
-                [.. source, $"--{s_revision.Name}={target.Revision}", $"--{s_until.Name}={until}"]);
+            await plan.AddAsync(new UndoPlanner(live, target).PlanAsync(choice.Head.Revision, cancellation))
+                .ConfigureAwait(false);
         }
         catch (EtcdCompactedException)
         {
             throw new CommandException(ExitCodes.Error, context.Backup is null
-                ? $"revision {target?.Revision} is compacted, and nothing was written; etcdutl's --from reads it from a backup"
+                ? $"revision {target.Revision} is compacted, and nothing was written; etcdutl's --from reads it from a backup"
                 : $"revision {_until} is compacted, and nothing was written; make a new plan without --until-revision");
         }
-        catch (OtherClusterException error)
+
+        runner.Output.EndPlan(json =>
         {
-            throw new CommandException(ExitCodes.Error, "the backup is from another cluster, or from before a restore: "
-                + $"{error.Message}. Nothing was written. To use it anyway, add --other-cluster");
+            json.WriteNumber("revision", target.Revision);
+            json.WriteNumber("untilRevision", until);
+        });
+        var commands = new PlanCommands(context, "undo", [s_revision, s_time, s_until],
+            [.. source, $"--{s_revision.Name}={target.Revision}", $"--{s_until.Name}={until}"])
+        {
+            OldestRevision = context.Backup is null ? target.Revision : null,
+        };
+        await plan.ApplyAsync(commands, check: null, cancellation).ConfigureAwait(false);
+    }
+
+    private async Task GoBackAsync(LivePrefixClient live, RequestedUndoTarget choice, PlanRunner runner, long start,
+        CancellationToken cancellation)
+    {
+        if (start > choice.Head.Revision || start < _until || (start < _moment.Revision && context.Backup is null))
+        {
+            throw CommandException.BadArguments($"this undo cannot have begun at revision {start}");
         }
+
+        (UndoTargetState target, _) = await FindTargetAsync(live, choice, runner, cancellation).ConfigureAwait(false);
+        IAsyncEnumerable<KeyValue> before = live.ReadAsync(start, mayAdvance: false, cancellation);
+        if (context.Backup is not null && !target.IsOfOtherCluster
+            && !await live.HasAsync(start, cancellation).ConfigureAwait(false))
+        {
+            RequestedUndoTarget atStart = choice with { Moment = new(start, null), Until = 0 };
+            before = (await FindTargetAsync(live, atStart, runner, cancellation).ConfigureAwait(false)).Target.Pairs;
+        }
+
+        await WayBack.RunAsync(context, live, PlanKind.Undo, _leases, start,
+            new UndoPlanner(live, target).PlanAsync(before, cancellation)).ConfigureAwait(false);
     }
 }

@@ -10,13 +10,14 @@ import { glance } from './previews.js';
 import { link } from './route.js';
 
 /**
- * The plan of an undo or an import. The host plans and writes with the code of the commands, and the page keeps the steps in
- * between. Bytes are base64.
+ * The plan of an undo, an import or a way back. The host plans and writes with the code of the commands, and the page keeps the
+ * steps in between. Bytes are base64.
  *
  * @typedef {{ value: string, lease: string, created: string, modified: string }} Pair
- * @typedef {{ key: string, action: string, reason: string, now?: Pair, then?: Pair, source?: string }} Step A skipped step has a
- *   reason, and that of a copy or a rename has the name of its source.
- * @typedef {{ after: number, written: number, skipped: Step[] }} Outcome With the revision after the writes.
+ * @typedef {{ key: string, action: string, reason: string, now?: Pair, then?: Pair, source?: string, heir?: Heir }} Step A
+ *   skipped step has a reason, and that of a copy or a rename has the name of its source.
+ * @typedef {{ key: string, value: string }} Heir The old name of a renamed key, which must have the value before its copy goes.
+ * @typedef {{ written: number, skipped: Step[] }} Outcome
  * @typedef {{ steps: Step[], notes: string[], obstacles: string[] }} Plan
  *
  * @typedef {object} Job
@@ -28,6 +29,7 @@ import { link } from './route.js';
  * @property {string} afterFailure
  * @property {() => Promise<unknown>} [check] Fails if a key has changed, which then stops the plan instead of being skipped.
  * @property {() => Promise<string>} [grantLease] Returns the ID that replaces NEW_LEASE.
+ * @property {(start: number) => string} [linkBack] Gets the revision before the first write.
  * @property {(isWriting: boolean) => void} [onWriting]
  */
 
@@ -83,7 +85,7 @@ export function planView({ steps, notes, obstacles }, job, signal) {
  * @param {AbortSignal} left
  * @returns {Promise<Step[]>} The steps that were skipped while writing, and then those that the plan has skipped.
  */
-async function write(steps, { title, action, prefix, afterFailure, check, grantLease }, state, left) {
+async function write(steps, { title, action, prefix, afterFailure, check, grantLease, linkBack }, state, left) {
   const writes = steps.filter((step) => step.action !== 'skip');
   const leftOut = steps.filter((step) => step.action === 'skip');
   const progress = h('p', {}, 'Writing…');
@@ -98,6 +100,11 @@ async function write(steps, { title, action, prefix, afterFailure, check, grantL
 
     // The host cannot tell this revision, because the browser may send a request twice.
     before = (await range(prefix, { countOnly: true })).revision;
+
+    // The way back comes before the first response, which may be lost although its keys were written.
+    const back = linkBack && h('a', { href: linkBack(before) }, `Undo this ${action.toLowerCase()}`);
+    const showProgress = () => fill(progress, `Keys written: ${written} of ${writes.length}. `, back);
+    showProgress();
     let lease = '';
     for (const batch of batchesOf(writes)) {
       for (const { then } of batch) {
@@ -112,8 +119,7 @@ async function write(steps, { title, action, prefix, afterFailure, check, grantL
         skipped.splice(earlier.skipped, Infinity, ...outcome.skipped);
         if (outcome.written) {
           written = earlier.written + outcome.written;
-          const href = link('undo', { prefix: toParameter(prefix), revision: before, until: outcome.after });
-          fill(progress, `Keys written: ${written} of ${writes.length}. `, h('a', { href }, `Undo this ${action.toLowerCase()}`));
+          showProgress();
         }
       };
       await backend('undo/write', { prefix: toBase64(prefix), steps: batch, isStrict: Boolean(check) }, { onProgress });
@@ -124,8 +130,8 @@ async function write(steps, { title, action, prefix, afterFailure, check, grantL
     state.append(h('p', {}, count ? `Done, except for ${exceptions}` : 'Done.'));
   } catch (error) {
     state.append(faultView(/** @type {Error} */ (error)), h('p', {}, afterFailure));
-    if (!written) {
-      fill(progress, !before && 'No key was written.');
+    if (!before) {
+      fill(progress, 'No key was written.');
     }
   }
 
@@ -141,8 +147,8 @@ async function write(steps, { title, action, prefix, afterFailure, check, grantL
   return [...skipped, ...leftOut];
 }
 
-const sizeOf = (/** @type {Step} */ { key, now, then }) =>
-  0.75 * (key.length + (now?.value.length ?? 0) + (then?.value.length ?? 0));
+const sizeOf = (/** @type {Step} */ { key, now, then, heir }) =>
+  0.75 * [now, then, heir].reduce((sum, pair) => sum + (pair?.value.length ?? 0), key.length);
 
 /**
  * @param {string} route
@@ -168,15 +174,18 @@ export async function readPlan(route, request, signal) {
 }
 
 /**
- * Deletions come first, to stay within limits of keys. The other keys follow in the order in which they were created.
+ * The order is that of the host's PlanPosition, on which the way back relies: deletions, puts, and then the steps that need an
+ * heir, each in the order in which their keys were created.
  *
  * @param {Step[]} steps
  */
 function batchesOf(steps) {
+  const phaseOf = (/** @type {Step} */ { heir, then }) => (heir ? 2 : Number(Boolean(then)));
+  const createdOf = (/** @type {Step} */ { now, then }) => Number((then ?? now)?.created);
   /** @type {Step[][]} */
   const batches = [];
   let bytes = Infinity;
-  for (const whole of steps.toSorted((left, right) => Number(left.then?.created ?? -1) - Number(right.then?.created ?? -1))) {
+  for (const whole of steps.toSorted((left, right) => phaseOf(left) - phaseOf(right) || createdOf(left) - createdOf(right))) {
     const step = { ...whole, now: whole.now && { ...whole.now, value: '' } };
     if (bytes + sizeOf(step) > BATCH_BYTES || batches.at(-1)?.length === BATCH_STEPS) {
       batches.push([]);

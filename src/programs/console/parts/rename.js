@@ -1,10 +1,11 @@
-import { backend } from './api.js';
-import { counted, show, toBase64, toParameter } from './bytes.js';
+import { backend, range } from './api.js';
+import { counted, show, toParameter } from './bytes.js';
 import { commandOf, toldChange } from './command.js';
 import { fill, h } from './dom.js';
 import { askForm, keyField } from './form.js';
 import { ask, filterWarning, inform, notify, whileUnfinished } from './notice.js';
 import { leasedKeysField, replaceLeases, stepView } from './plan.js';
+import { linkBackFromMove, moveRequest, moveWords } from './reverse.js';
 import { go, redraw } from './route.js';
 
 /**
@@ -12,10 +13,11 @@ import { go, redraw } from './route.js';
  * code of `etcdctl copy` and `etcdctl rename`.
  *
  * @typedef {{ isFolder: boolean, separator: string, filter?: string }} Place The page that has the button.
- * @typedef {{ from: Uint8Array, to: Uint8Array, isFolder: boolean, isRename: boolean, separator: string, leasedKeys: string }} Move
+ * @typedef {import('./reverse.js').Move} Move
  * @typedef {import('./plan.js').Step} Step
- * @typedef {{ revision: number, digest: string, count: number, skipped: number, overwritten: number, isAtOnce: boolean }} Totals
- * @typedef {Move & Totals & { steps: Step[], notes: string[], transactions: string }} Plan With only its first steps.
+ * @typedef {{ revision: number, digest: string, count: number, copied: number, skipped: number, overwritten: number }} Totals
+ * @typedef {Move & Totals & { steps: Step[], notes: string[], isAtOnce: boolean, transactions: string }} Plan With only its
+ *   first steps.
  * @typedef {{ copied: number, deleted: number }} Progress
  */
 
@@ -36,15 +38,11 @@ export const moveButtons = (from, place) => [
 /** @param {{ isRename: boolean }} move */
 const verbOf = ({ isRename }) => (isRename ? 'Rename' : 'Copy');
 
-/** @param {Move} move */
-const toRequest = ({ from, to, isFolder, isRename, separator, leasedKeys }) => ({
-  from: toBase64(from),
-  to: toBase64(to),
-  isFolder,
-  isRename,
-  separator,
-  leasedKeys,
-});
+/** @param {Plan} plan A copy does not write the keys whose copies are there already. */
+const countOf = ({ isRename, count, copied }) => counted(isRename ? count : count - copied, 'key');
+
+/** @type {(move: Move, start: number) => HTMLElement} */
+const backLink = (move, start) => h('a', { href: linkBackFromMove(move, start) }, `Undo this ${verbOf(move).toLowerCase()}`);
 
 /** @param {Error} error */
 const sentenceOf = ({ message }) => message.replace(/^somebody/, 'Somebody').replace(/\.?$/, '.');
@@ -65,16 +63,16 @@ async function move(from, isRename, { isFolder, separator, filter }) {
     const request = { from, to: name.read(), isFolder, isRename, separator, leasedKeys: leases.read() };
     return readPlan(request, closed).finally(() => fill(state));
   });
-  if (plan && (await carryOut(plan))) {
-    const flags = [
-      isFolder && '--prefix',
-      isFolder && separator !== '/' && `--separator=${separator}`,
-      isRename && plan.overwritten > 0 && '--overwrite',
-      plan.leasedKeys !== 'skip' && `--leased-keys=${plan.leasedKeys}`,
-    ].filter((flag) => flag !== false);
-    toldChange(commandOf([verbOf(plan).toLowerCase(), ...flags, from, plan.to]));
+  const start = plan && (await carryOut(plan));
+  if (plan && start) {
+    toldChange(commandOf(moveWords(plan, isRename && plan.overwritten > 0)));
     const skipped = plan.skipped ? ` Skipped ${counted(plan.skipped, 'key')} for a lease.` : '';
-    notify(`${isRename ? 'Renamed' : 'Copied'} ${counted(plan.count, 'key')}.${skipped}`);
+    const kept = !isRename && plan.copied ? ` Copies that were there already: ${plan.copied}.` : '';
+    const hasWritten = isRename || plan.copied < plan.count;
+    const outcome = `${isRename ? 'Renamed' : 'Copied'} ${countOf(plan)}.${skipped}${kept} `;
+
+    // The page of changes can undo a single transaction later, so only the notice of longer work stays.
+    notify(h('span', {}, outcome, hasWritten && backLink(plan, start)), plan.isAtOnce ? 'done' : 'running');
     go(isFolder ? 'keys' : 'key', {
       [isFolder ? 'prefix' : 'key']: toParameter(plan.to),
       separator: separator !== '/' && separator,
@@ -87,7 +85,7 @@ async function readPlan(move, signal) {
   /** @type {Step[]} */
   let steps = [];
   const onProgress = (/** @type {Step} */ step) => steps.push(step);
-  const { obstacles, ...totals } = await backend('move/plan', toRequest(move), {
+  const { obstacles, ...totals } = await backend('move/plan', moveRequest(move), {
     signal,
     onProgress,
     onRetry: () => (steps = []),
@@ -110,7 +108,7 @@ function confirmPlan(plan) {
   const hidden = count + plan.skipped - steps.length;
   const consent = h('input', { type: 'checkbox' });
   const notes = [...plan.notes, plan.transactions, 'If one of these keys has changed when you confirm, nothing is written.'];
-  return ask(`${verbOf(plan)} ${counted(count, 'key')}?`, (/** @type {(result: boolean | null) => void} */ close) => {
+  return ask(`${verbOf(plan)} ${countOf(plan)}?`, (/** @type {(result: boolean | null) => void} */ close) => {
     const looks = { class: overwritten ? 'danger' : 'main', disabled: overwritten > 0 };
     const button = h('button', { ...looks, onclick: () => close(true) }, verbOf(plan));
     consent.onchange = () => (button.disabled = !consent.checked);
@@ -128,16 +126,17 @@ function confirmPlan(plan) {
  * Asks, and writes a plan behind a dialog that shows the progress. Closing that dialog stops the work.
  *
  * @param {Plan} plan
- * @returns {Promise<boolean>} Whether it is done.
+ * @returns {Promise<number | null>} The revision before its first write; null if it is not done.
  */
 async function carryOut(plan) {
   if (!(await confirmPlan(plan))) {
-    return false;
+    return null;
   }
 
+  const start = (await range(plan.from, { countOnly: true })).revision;
   const stop = new AbortController();
   const { revision, digest, isAtOnce } = plan;
-  const request = { ...toRequest(plan), revision, digest, isAtOnce, overwrites: plan.overwritten > 0 };
+  const request = { ...moveRequest(plan), revision, digest, isAtOnce, overwrites: plan.overwritten > 0 };
   let earlier = { copied: 0, deleted: 0 };
   let done = earlier;
   const counts = () => `Copied: ${counted(done.copied, 'key')}. Deleted: ${done.deleted.toLocaleString('en')}.`;
@@ -153,7 +152,7 @@ async function carryOut(plan) {
     }),
   );
   if (!plan.isAtOnce) {
-    await ask(`${verbOf(plan)} ${counted(plan.count, 'key')}`, (close) => {
+    await ask(`${verbOf(plan)} ${countOf(plan)}`, (close) => {
       void outcome.then(close);
       return [state, h('div', { class: 'buttons' }, h('button', { onclick: () => close(null) }, 'Stop'))];
     });
@@ -171,7 +170,7 @@ async function carryOut(plan) {
       notify(warning, 'error');
     }
 
-    return true;
+    return start;
   }
 
   const isExact = REFUSALS.includes(error.code);
@@ -182,15 +181,15 @@ async function carryOut(plan) {
   } else if (plan.isAtOnce) {
     notify(`${cause} Either all of it was done or nothing: look at both names.`, 'error');
   } else {
-    // No undo is offered: anybody may finish a rename while this dialog is open, and the copies are then all that is left.
     await inform(
       'This is not finished',
       h('p', { class: 'fault' }, cause),
       h('p', {}, counts(), !isExact && ' More may have been written.'),
       h('p', {}, `No key is lost. To finish, ${verbOf(plan).toLowerCase()} ${show(plan.from)} to ${show(plan.to)} again.`),
       h('p', {}, 'If that plan overwrites a key, compare first: the value under the new name may be the newer one.'),
+      h('p', {}, backLink(plan, start)),
     );
   }
 
-  return false;
+  return null;
 }

@@ -6,10 +6,11 @@ import { faultView } from '../parts/fault.js';
 import { startsWith } from '../parts/folders.js';
 import { isReadOnly } from '../parts/mode.js';
 import { leasedKeysField, planView, readPlan, replaceLeases } from '../parts/plan.js';
+import { linkBackFromImport } from '../parts/reverse.js';
 import { link } from '../parts/route.js';
 
 /**
- * The host reads the file and plans with the code of `etcdctl import`. Its messages name flags, so the labels do too.
+ * The host reads the file and plans with the code of `etcdctl import`. Its messages quote the labels (OptionNames).
  *
  * @typedef {{ file: File, prefix: Uint8Array, destination: Uint8Array, deletes: boolean, leasedKeys: string }} Options
  */
@@ -69,10 +70,10 @@ export function view(page, parameters, signal) {
     'fieldset',
     { class: 'controls' },
     h('label', {}, 'File from Export', file),
-    h('label', {}, 'Only keys under (--prefix)', prefix),
-    h('label', {}, 'Put them under (--dest-prefix)', destination),
+    h('label', {}, 'Only keys under', prefix),
+    h('label', {}, 'Put them under', destination),
     leases.elements,
-    h('label', { class: 'check' }, deletes, 'Delete keys that the file lacks (--delete)'),
+    h('label', { class: 'check' }, deletes, 'Delete keys that the file lacks'),
     h('button', {}, 'Show the plan'),
   );
   const form = h('form', { onsubmit, oninput: discard }, fields);
@@ -86,7 +87,8 @@ export function view(page, parameters, signal) {
  */
 async function plan(options, fields, signal) {
   const { file, prefix, destination, deletes, leasedKeys } = options;
-  tellCommand(options);
+  const words = wordsOf(options);
+  told(...words);
   if (file.size > session.maxImportBytes) {
     const limit = size(session.maxImportBytes);
     throw new Error(`This console imports at most ${limit}, and the file has ${size(file.size)}. Use the command below.`);
@@ -105,10 +107,19 @@ async function plan(options, fields, signal) {
   const scope = fromBase64(found.prefix);
   const title = `Import ${counted(found.count, 'key')}${scope.length ? ` under ${show(scope)}` : ''}`;
   const href = link('keys', { prefix: toParameter(scope) });
+  const reviewed = { ...request, revision: found.revision, digest: found.digest };
+  const origin = {
+    title: `Undo the import of ${file.name}`,
+    route: 'import/plan',
+    request: reviewed,
+    prefix: scope,
+    words: [...words, `--plan-revision=${found.revision}`, `--plan-digest=${found.digest}`],
+  };
   const job = {
     title,
     action: 'Import',
-    check: () => backend('import/check', { ...request, revision: found.revision, digest: found.digest }),
+    check: () => backend('import/check', reviewed),
+    linkBack: (/** @type {number} */ start) => linkBackFromImport(origin, start),
     prefix: scope,
     whenEmpty: 'The cluster has all of this already.',
     afterFailure: 'Show the plan again to see what is left, and to continue.',
@@ -122,16 +133,16 @@ async function plan(options, fields, signal) {
 }
 
 /** @param {Options} options */
-function tellCommand({ file, prefix, destination, deletes, leasedKeys }) {
+function wordsOf({ file, prefix, destination, deletes, leasedKeys }) {
   const prefixes = [
     { flag: 'prefix', value: prefix },
     { flag: 'dest-prefix', value: destination },
   ];
-  told(
+  return [
     'import',
     toBytes(file.name),
     ...prefixes.filter(({ value }) => value.length),
     ...(deletes ? ['--delete'] : []),
     ...(leasedKeys === 'skip' ? [] : [`--leased-keys=${leasedKeys}`]),
-  );
+  ];
 }

@@ -28,14 +28,15 @@ internal static class ImportCommand
         + "(write them with a new lease). With skip, keys that have a lease in the cluster are neither changed nor deleted");
 
     public static FlagSet Flags(FlagSet flags) => flags.Add(s_prefix, s_destPrefix, s_noDestPrefix, s_delete, s_allKeys,
-        s_leasedKeys, PlanApproval.Revision, PlanApproval.Digest, PlanApproval.DryRun, PlanApproval.ExitCode, PlanApproval.Yes,
-        CommonFlags.SimpleOrJson);
+        s_leasedKeys, PlanApproval.Revision, PlanApproval.Digest, WayBack.Reverse, WayBack.Start, PlanApproval.DryRun,
+        PlanApproval.ExitCode, PlanApproval.Yes, CommonFlags.SimpleOrJson);
 
     public static async Task<int> RunAsync(PrefixCommandContext context)
     {
         FlagSet flags = context.Flags;
         ImportOptions options = ReadOptions(flags);
         bool reportsDifference = PlanApproval.ReportsDifference(flags);
+        long? start = WayBack.StartOf(flags);
         using var runner = new PlanRunner(context, PlanKind.Import, flags.Get(s_leasedKeys));
         using ImportFile file = Read(context.Arguments is [{ Length: > 0 } path] ? path
             : throw CommandException.BadArguments("import takes one file, or - for standard input"),
@@ -48,13 +49,43 @@ internal static class ImportCommand
 
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         var live = new LivePrefixClient(client, planner.Scope);
+        long head = (await live.ReadHeadAsync(default).ConfigureAwait(false)).Revision;
+        bool isOtherRequest = flags.Get(PlanApproval.Digest) is { } given && given.Request != planner.RequestIn(live.ClusterId);
+        long writes;
+        if (start is { } before)
+        {
+            if (isOtherRequest)
+            {
+                throw new CommandException(ExitCodes.Error,
+                    $"{ImportPlanner.OtherRequest}. Nothing was written; going back needs the file that was imported");
+            }
+
+            writes = await WayBack.RunAsync(context, live, PlanKind.Import, options.Leases, before,
+                planner.PlanAsync(live, before, flags.Get(PlanApproval.Revision), default, isOfPast: true)).ConfigureAwait(false);
+        }
+        else
+        {
+            if (isOtherRequest)
+            {
+                throw Outdated(ImportPlanner.OtherRequest);
+            }
+
+            await ApplyAsync(context, live, planner, runner, head).ConfigureAwait(false);
+            writes = runner.Output.Writes;
+        }
+
+        return reportsDifference && writes > 0 ? ExitCodes.Differs : ExitCodes.Success;
+    }
+
+    private static async Task ApplyAsync(PrefixCommandContext context, LivePrefixClient live, ImportPlanner planner,
+        PlanRunner runner, long head)
+    {
         using StoredPlan plan = await StoredPlan.BeginAsync(runner, live, default).ConfigureAwait(false);
-        long revision = await PlanAsync(live, planner, plan, runner.Output, flags).ConfigureAwait(false);
+        long revision = await PlanAsync(live, planner, plan, runner.Output, context.Flags, head).ConfigureAwait(false);
         PlanDigest digest = planner.Digest;
-        string repeat = new SuggestedCommands(context).Repeat("import",
-            [PlanApproval.Revision, PlanApproval.Digest, PlanApproval.ExitCode], PlanApproval.Identify(revision, digest));
-        await plan.ApplyAsync(repeat, () => planner.CheckAsync(live, revision, digest, default), default).ConfigureAwait(false);
-        return reportsDifference && runner.Output.Writes > 0 ? ExitCodes.Differs : ExitCodes.Success;
+        var commands = new PlanCommands(context, "import", [PlanApproval.Revision, PlanApproval.Digest, PlanApproval.ExitCode],
+            PlanApproval.Identify(revision, digest));
+        await plan.ApplyAsync(commands, () => planner.CheckAsync(live, revision, digest, default), default).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -98,17 +129,11 @@ internal static class ImportCommand
     /// </summary>
     /// <exception cref="CommandException">The flags name an earlier plan, which no longer holds.</exception>
     private static async Task<long> PlanAsync(LivePrefixClient live, ImportPlanner planner, StoredPlan plan, PlanOutput output,
-        FlagSet flags)
+        FlagSet flags, long head)
     {
-        long head = (await live.ReadHeadAsync(default).ConfigureAwait(false)).Revision;
         long? earlier = flags.Get(PlanApproval.Revision);
         long revision = earlier ?? head;
         PlanDigest? reviewed = flags.Get(PlanApproval.Digest);
-        if (reviewed is { } given && given.Request != planner.RequestIn(live.ClusterId))
-        {
-            throw Outdated(ImportPlanner.OtherRequest);
-        }
-
         if (revision > head)
         {
             throw CommandException.BadArguments($"the cluster has no revision {earlier}: it is at {head}");

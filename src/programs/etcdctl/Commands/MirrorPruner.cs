@@ -68,8 +68,8 @@ internal sealed class MirrorPruner(EtcdClient source, EtcdClient destination, Mi
             return "--delete could delete keys of the source, because both clusters have one ID, and the prefixes overlap";
         }
 
-        return PrefixGuards.FindReplacementMistake(keys.From, keys.To)
-            ?? PrefixGuards.FindDeletionMistake(keys.To, isFolder: longer == 0, mayDeleteAll);
+        return PrefixGuards.FindReplacementMistake(keys.From, keys.To, OptionNames.Flags)
+            ?? PrefixGuards.FindDeletionMistake(keys.To, isFolder: longer == 0, mayDeleteAll, OptionNames.Flags);
     }
 
     private async IAsyncEnumerable<PlanStep> PlanAsync(long here, long there,

@@ -34,7 +34,7 @@ internal sealed class MoveCommand(PrefixCommandContext context, KeyMove move, Ke
         RunAsync(context, ReadMove(context, PlanKind.Rename) with { Overwrites = context.Flags.Get(s_overwrite) });
 
     private static FlagSet SharedFlags(FlagSet flags) => flags.Add(s_prefix, s_separator, PlanApproval.Revision,
-        PlanApproval.Digest, PlanApproval.DryRun, PlanApproval.Yes, CommonFlags.SimpleOrJson);
+        PlanApproval.Digest, WayBack.Reverse, WayBack.Start, PlanApproval.DryRun, PlanApproval.Yes, CommonFlags.SimpleOrJson);
 
     private static ByteString ToBytes(string text) => ByteString.CopyFrom(GoText.ToBytes(text));
 
@@ -59,11 +59,13 @@ internal sealed class MoveCommand(PrefixCommandContext context, KeyMove move, Ke
 
     private static async Task<int> RunAsync(PrefixCommandContext context, KeyMove move)
     {
+        long? start = WayBack.StartOf(context.Flags);
         using var runner = new PlanRunner(context, move.Kind, move.Leases);
         await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
         try
         {
-            await new MoveCommand(context, move, new KeyMover(client, move), runner).MoveAsync().ConfigureAwait(false);
+            var command = new MoveCommand(context, move, new KeyMover(client, move), runner);
+            await (start is { } revision ? command.GoBackAsync(revision) : command.MoveAsync()).ConfigureAwait(false);
             return ExitCodes.Success;
         }
         catch (MissingSeparatorException error)
@@ -78,23 +80,33 @@ internal sealed class MoveCommand(PrefixCommandContext context, KeyMove move, Ke
         }
     }
 
+    private async Task GoBackAsync(long start)
+    {
+        await mover.ReadHeadAsync(default).ConfigureAwait(false);
+        if (context.Flags.Get(PlanApproval.Digest) is { } digest
+            && digest.Request != new MovePlan(move, mover.Live.ClusterId, start).Digest.Request)
+        {
+            throw new PlanStoppedException("that plan is of another cluster or request");
+        }
+
+        await WayBack.RunAsync(context, mover.Live, move.Kind, move.Leases, start, mover.ReplayAsync(start, default))
+            .ConfigureAwait(false);
+    }
+
     private async Task MoveAsync()
     {
         PlanDigest? reviewed = context.Flags.Get(PlanApproval.Digest);
         (MovePlan plan, PlanReview review) = await PlanAsync(reviewed).ConfigureAwait(false);
-        string repeat = new SuggestedCommands(context).Repeat(move.Kind.Command, [PlanApproval.Revision, PlanApproval.Digest],
+        var commands = new PlanCommands(context, move.Kind.Command, [PlanApproval.Revision, PlanApproval.Digest],
             PlanApproval.Identify(plan.Revision, reviewed ?? plan.Digest));
-        if (_output.Writes == 0 || !IsApproved(plan.FitsTransaction, repeat))
+        if (_output.Writes == 0 || !IsApproved(plan.FitsTransaction, commands.Write))
         {
             return;
         }
 
-        // No command to go back is printed yet: while a rename is unfinished, anybody may finish it, and an undo of the new name
-        // would then delete all that is left. Afterwards, the old name comes back first.
-        _output.Say($"Writing. If this is interrupted, no key is lost, and this command continues:\n{repeat}");
+        string? wayBack = runner.Announce(commands, await mover.ReadHeadAsync(default).ConfigureAwait(false));
         PlanWriter writer = mover.CreateWriter(_output.ShowDone);
-        ByteString[] prefixes = move.IsRename ? [move.From, move.To] : [move.To];
-        await runner.FinishAsync(WriteAsync(plan, writer, repeat), writer, review, plan.Revision, prefixes).ConfigureAwait(false);
+        await runner.FinishAsync(WriteAsync(plan, writer, commands.Write), writer, plan.Revision, wayBack).ConfigureAwait(false);
         if (await mover.FindLeftoversAsync(default).ConfigureAwait(false) is { } warning)
         {
             throw new CommandException(ExitCodes.Error, warning);

@@ -12,4 +12,7 @@ namespace Quorate.Admin.Exports;
 /// </param>
 /// <param name="Leases">What happens to keys with a lease in the file or in the cluster.</param>
 internal sealed record ImportOptions(ByteString? Prefix, ByteString? Destination, bool Deletes, bool MayDeleteAll,
-    LeasePolicy Leases);
+    LeasePolicy Leases)
+{
+    public OptionNames Names { get; init; } = OptionNames.Flags;
+}

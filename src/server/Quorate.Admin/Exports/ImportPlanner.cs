@@ -53,7 +53,7 @@ internal sealed class ImportPlanner
             _request ^= PlanDigest.OfOption("delete", _destination.Span);
         }
 
-        if (GetValidationError(first) is { } problem)
+        if (GetValidationError(first, options.Names) is { } problem)
         {
             throw CommandException.BadArguments(problem);
         }
@@ -84,8 +84,9 @@ internal sealed class ImportPlanner
     /// <summary>Returns the steps. Those for keys that were written after an earlier plan are <c>SkipChanged</c>.</summary>
     /// <param name="head">The revision to read at.</param>
     /// <param name="earlier">The revision of a plan that was made earlier, and may be compacted; null to make a new plan.</param>
+    /// <param name="isOfPast">Whether to fail if <c>head</c> is compacted, instead of reading a later revision.</param>
     public async IAsyncEnumerable<PlanStep> PlanAsync(LivePrefixClient live, long head, long? earlier,
-        [EnumeratorCancellation] CancellationToken cancellation)
+        [EnumeratorCancellation] CancellationToken cancellation, bool isOfPast = false)
     {
         var target = new UndoTargetState(0, ReadPairs().ToAsyncEnumerable())
         {
@@ -95,7 +96,8 @@ internal sealed class ImportPlanner
         };
         using var missing = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
         await foreach (PlanStep step in new UndoPlanner(live, target) { OnCompared = NoteIfMissing }
-            .PlanAsync(head, cancellation).Where(step => step.Then is not null || _options.Deletes).ConfigureAwait(false))
+            .PlanAsync(live.ReadAsync(head, mayAdvance: !isOfPast, cancellation), cancellation)
+            .Where(step => step.Then is not null || _options.Deletes).ConfigureAwait(false))
         {
             yield return step switch
             {
@@ -145,18 +147,21 @@ internal sealed class ImportPlanner
     /// <summary>A key with a lease may be the lock or the registration of a running program.</summary>
     private bool IsLeftToItsOwner(KeyValue? pair) => !_options.Leases.Writes && pair is { Lease: not 0 };
 
-    private string? GetValidationError(ByteString? firstKey) => _options switch
+    private string? GetValidationError(ByteString? firstKey, OptionNames names) => _options switch
     {
         _ when _file.Prefix is { } exported && !_source.Span.StartsWith(exported.Span) =>
-            $"--prefix must begin with {GoText.Quote(exported.Span)}, which was exported; --dest-prefix moves the keys",
+            $"{names.Prefix} must begin with {GoText.Quote(exported.Span)}, which was exported; "
+            + $"{names.Destination} moves the keys",
         { Prefix: not null } when Count == 0 => $"no key in the file begins with {GoText.Quote(_source.Span)}",
         { Prefix: null, Destination: not null } when _file.Prefix is null =>
-            "the file does not name its prefix: give the one to replace with --prefix",
-        _ when PrefixGuards.FindReplacementMistake(_source, _destination) is { } mistake => mistake,
+            $"the file does not name its prefix: give the one to replace with {names.Prefix}",
+        _ when PrefixGuards.FindReplacementMistake(_source, _destination, names) is { } mistake => mistake,
         _ when firstKey is { IsEmpty: true } => $"the key {GoText.Quote(_source.Span)} would be empty without its prefix",
-        { Deletes: true } when _file.IsPartial => "--delete needs all keys, but the file is from a get with a limit or a filter",
-        { Deletes: true } when Count == 0 => "--delete refuses a file without keys; `etcdctl del --prefix` empties a prefix",
-        { Deletes: true } => PrefixGuards.FindDeletionMistake(_destination, _isFolder, _options.MayDeleteAll),
+        { Deletes: true } when _file.IsPartial =>
+            $"{names.Delete} needs all keys, but the file is from a get with a limit or a filter",
+        { Deletes: true } when Count == 0 =>
+            $"{names.Delete} refuses a file without keys; `etcdctl del --prefix` empties a prefix",
+        { Deletes: true } => PrefixGuards.FindDeletionMistake(_destination, _isFolder, _options.MayDeleteAll, names),
         _ => null,
     };
 

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Quorate.Admin.Plans;
 using Quorate.CommandLine;
 
 namespace Quorate.Admin.Exports;
@@ -7,10 +8,10 @@ namespace Quorate.Admin.Exports;
 internal static class PrefixGuards
 {
     /// <summary>Says why one prefix should not replace the other; null if it may.</summary>
-    public static string? FindReplacementMistake(ByteString source, ByteString destination) =>
+    public static string? FindReplacementMistake(ByteString source, ByteString destination, OptionNames names) =>
         (EndsWithSlash(source) && EndsWithName(destination)) || (EndsWithSlash(destination) && EndsWithName(source))
             ? $"only one of {GoText.Quote(source.Span)} and {GoText.Quote(destination.Span)} ends with a slash: "
-                + "correct --prefix or --dest-prefix"
+                + $"correct {names.Prefix} or {names.Destination}"
             : null;
 
     /// <summary>Says why --delete should not work on a prefix; null if it may.</summary>
@@ -19,16 +20,17 @@ internal static class PrefixGuards
     /// means a folder.
     /// </param>
     /// <param name="mayDeleteAll">Whether --all-keys was given.</param>
-    public static string? FindDeletionMistake(ByteString destination, bool isFolder, bool mayDeleteAll)
+    public static string? FindDeletionMistake(ByteString destination, bool isFolder, bool mayDeleteAll, OptionNames names)
     {
         if (destination.IsEmpty && !mayDeleteAll)
         {
-            return "without a prefix, --delete affects all keys in the cluster: give --prefix or --all-keys";
+            return $"without a prefix, {names.Delete} affects all keys in the cluster: give {names.Prefix}"
+                + (names == OptionNames.Flags ? " or --all-keys" : "");
         }
 
         return isFolder && EndsWithName(destination)
-            ? $"--delete would also reach longer names that begin with {GoText.Quote(destination.Span)}: end --prefix, and any "
-                + "--dest-prefix, with a slash"
+            ? $"{names.Delete} would also reach longer names that begin with {GoText.Quote(destination.Span)}: "
+                + $"end {names.Prefix}, and any {names.Destination}, with a slash"
             : null;
     }
 

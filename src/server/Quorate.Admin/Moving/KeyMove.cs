@@ -21,6 +21,8 @@ internal sealed record KeyMove(ByteString From, ByteString To, bool IsPrefix, bo
     /// </summary>
     public bool Overwrites { get; init; }
 
+    public OptionNames Names { get; init; } = OptionNames.Flags;
+
     public PlanKind Kind => IsRename ? PlanKind.Rename : PlanKind.Copy;
 
     public ByteString NewNameOf(ByteString source) =>

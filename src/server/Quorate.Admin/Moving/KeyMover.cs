@@ -26,6 +26,8 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
     /// </summary>
     public bool MayBeRepeated { get; init; }
 
+    public LivePrefixClient Live => _live;
+
     /// <param name="report">Gets each step when it is written.</param>
     public PlanWriter CreateWriter(Action<PlanStep> report) => new(_live, move.Leases.NewTtl, report) { IsStrict = true };
 
@@ -193,6 +195,11 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
         return true;
     }
 
+    /// <summary>Returns the steps that the plan had at the revision before its first write, for going back.</summary>
+    /// <exception cref="EtcdCompactedException">That revision is compacted.</exception>
+    public IAsyncEnumerable<PlanStep> ReplayAsync(long start, CancellationToken cancellation) =>
+        ReadAsync(start, cancellation, isOfPast: true).SelectMany(key => key.Steps.Reverse());
+
     /// <summary>After a rename, returns a warning if somebody has written to the old name again; otherwise null.</summary>
     public async Task<string?> FindLeftoversAsync(CancellationToken cancellation) =>
         move is { IsPrefix: true, IsRename: true }
@@ -306,15 +313,17 @@ internal sealed class KeyMover(EtcdClient client, KeyMove move)
         return (await _live.ReadPageAsync(request, cancellation).ConfigureAwait(false)).Count;
     }
 
-    private async Task<long> ReadHeadAsync(CancellationToken cancellation) =>
+    public async Task<long> ReadHeadAsync(CancellationToken cancellation) =>
         (await _live.ReadHeadAsync(cancellation).ConfigureAwait(false)).Revision;
 
     /// <summary>Reads the sources at a revision, or a later one after a compaction, and their present destinations.</summary>
-    private IAsyncEnumerable<MovedKey> ReadAsync(long revision, CancellationToken cancellation)
+    /// <param name="isOfPast">Whether to read both at exactly that revision instead.</param>
+    private IAsyncEnumerable<MovedKey> ReadAsync(long revision, CancellationToken cancellation, bool isOfPast = false)
     {
-        IAsyncEnumerable<KeyValue> sources = _live.ReadAsync(revision, mayAdvance: true, cancellation, isExact: !move.IsPrefix);
+        IAsyncEnumerable<KeyValue> sources =
+            _live.ReadAsync(revision, mayAdvance: !isOfPast, cancellation, isExact: !move.IsPrefix);
         return _live.LookUpAsync(sources.Select(source => (Source: source, Then: DestinationOf(source))), each => each.Then.Key,
-            each => each.Then.CalculateSize(), cancellation)
+            each => each.Then.CalculateSize(), cancellation, isOfPast ? revision : 0)
             .Select(each => new MovedKey(move, each.Item.Source, each.Now, each.Item.Then));
     }
 

@@ -85,7 +85,8 @@ internal sealed class MovePlan(KeyMove move, ulong clusterId, long revision)
 
         if (Skipped > 0 && !move.IsPrefix)
         {
-            yield return "The key or its destination has a lease. To copy it anyway, set --leased-keys to permanent or a TTL.";
+            yield return "The key or its destination has a lease. "
+                + $"To copy it anyway, set {move.Names.LeasedKeys} to permanent or a time to live.";
         }
     }
 }

@@ -23,6 +23,7 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     private const int MaxPageKeys = 1000;
     private const int PageBytes = 2 << 20;
     private const int MaxAttempts = 20;
+    private const int MaxKnownLeases = 100_000;
 
     /// <summary>
     /// The maximum number of attempts for a call that a rate limit refuses. With a pause of half a second after each, they last
@@ -32,6 +33,7 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
 
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
 
+    private readonly Dictionary<long, long?> _grantedTtls = [];
     private ulong? _clusterId;
 
     /// <summary>The most keys that one transaction reads. It is lowered when the cluster refuses so many.</summary>
@@ -142,8 +144,9 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     /// Returns each item with the current state of its key, which is null if the key does not exist. As for pages, the number of
     /// keys that are read at once adapts to their size.
     /// </summary>
+    /// <param name="revision">The revision to read at; 0 for the current one.</param>
     public async IAsyncEnumerable<(T Item, KeyValue? Now)> LookUpAsync<T>(IAsyncEnumerable<T> items, Func<T, ByteString> keyOf,
-        Func<T, long> sizeOf, [EnumeratorCancellation] CancellationToken cancellation)
+        Func<T, long> sizeOf, [EnumeratorCancellation] CancellationToken cancellation, long revision = 0)
     {
         await using IAsyncEnumerator<T> source = items.GetAsyncEnumerator(cancellation);
         List<T> waiting = [];
@@ -161,7 +164,8 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
                 yield break;
             }
 
-            TxnResponse found = await ReadFirstAsync(waiting.Take(count).Select(keyOf), cancellation).ConfigureAwait(false);
+            TxnResponse found =
+                await ReadFirstAsync(waiting.Take(count).Select(keyOf), revision, cancellation).ConfigureAwait(false);
             count = Math.Clamp(found.Responses.Count * PageBytes / found.CalculateSize(), 1, Math.Min(2 * count, _maxReads));
             foreach ((T item, ResponseOp response) in waiting.Zip(found.Responses))
             {
@@ -189,14 +193,24 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
         return (response, sent > 1);
     }
 
-    /// <summary>Whether a lease exists and has not expired.</summary>
-    public async Task<bool> IsAliveAsync(long lease, CancellationToken cancellation)
+    /// <summary>The seconds for which a lease was granted; null if it has ended. The answer is remembered.</summary>
+    public async ValueTask<long?> GrantedTtlAsync(long lease, CancellationToken cancellation)
     {
+        if (_grantedTtls.TryGetValue(lease, out long? known))
+        {
+            return known;
+        }
+
+        if (_grantedTtls.Count == MaxKnownLeases)
+        {
+            _grantedTtls.Clear();
+        }
+
         var request = new LeaseTimeToLiveRequest { ID = lease };
         LeaseTimeToLiveResponse response = await RepeatAsync(() => client.CallAsync((calls, options) =>
             new Lease.LeaseClient(calls).LeaseTimeToLiveAsync(request, options), isRead: true, cancellation), cancellation)
             .ConfigureAwait(false);
-        return response.TTL >= 0 && response.GrantedTTL > 0;
+        return _grantedTtls[lease] = response is { TTL: >= 0, GrantedTTL: > 0 } ? response.GrantedTTL : null;
     }
 
     /// <summary>Grants a lease. If an answer is lost, a lease without keys is left over, and expires.</summary>
@@ -220,12 +234,13 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     }
 
     /// <summary>Reads as many of the first keys as fit into one transaction and its response.</summary>
-    private async Task<TxnResponse> ReadFirstAsync(IEnumerable<ByteString> keys, CancellationToken cancellation)
+    private async Task<TxnResponse> ReadFirstAsync(IEnumerable<ByteString> keys, long revision, CancellationToken cancellation)
     {
         while (true)
         {
             var read = new TxnRequest();
-            read.Success.AddRange(keys.Take(_maxReads).Select(key => new RequestOp { RequestRange = new() { Key = key } }));
+            read.Success.AddRange(keys.Take(_maxReads)
+                .Select(key => new RequestOp { RequestRange = new() { Key = key, Revision = revision } }));
             try
             {
                 return (await CommitAsync(read, cancellation).ConfigureAwait(false)).Response;

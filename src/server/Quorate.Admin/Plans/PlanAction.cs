@@ -21,4 +21,7 @@ internal enum PlanAction
 
     /// <summary>Skipped: the key has a lease, here or where its value comes from, or it is a released lock.</summary>
     SkipLeased,
+
+    /// <summary>Skipped: the key is the copy that a rename has made, and the old name does not get its value back.</summary>
+    SkipOnlyCopy,
 }

@@ -149,9 +149,8 @@ internal sealed class PlanCapacityCheck(EtcdClient client, IReadOnlyList<LimitIn
 
         public void Add(PlanStep step)
         {
-            if (step.Then is null && (step.Guard is not null || KubernetesKeys.Contain(step)))
+            if (step.Then is null && PlanPosition.IsLate(step))
             {
-                // A renamed key and a Kubernetes object are deleted only after the puts, so they make no room for them.
                 return;
             }
 

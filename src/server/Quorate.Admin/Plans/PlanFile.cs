@@ -10,44 +10,36 @@ namespace Quorate.Admin.Plans;
 internal sealed class PlanFile : IDisposable
 {
     private readonly KeyValueTempFile _file = new();
-    private readonly List<(long Created, long Offset)> _puts = [];
-    private readonly List<(long Created, long Offset)> _deletions = [];
-    private readonly List<(long Created, long Offset)> _kubernetesDeletions = [];
+    private readonly List<(int Phase, long Created, long Offset)> _order = [];
 
-    public long Count => _puts.Count + _deletions.Count + _kubernetesDeletions.Count;
+    public long Count => _order.Count;
 
+    /// <summary>Adds a step. The steps must come in the order of their keys.</summary>
     public void Add(PlanStep step)
     {
-        List<(long Created, long Offset)> group = step.Then is null ? _deletions : _puts;
-        PlanStep stored = step.WithoutOldValues();
-        if (step.Then is null && KubernetesKeys.Contain(step))
-        {
-            // Outside /registry/, only its value tells the review and the writer that this is a Kubernetes object.
-            group = _kubernetesDeletions;
-            stored = step;
-        }
+        var position = PlanPosition.Of(step);
+        _order.Add((position.Phase, position.Created, _file.Position));
 
-        group.Add(((step.Then ?? step.Now)!.CreateRevision, _file.Position));
+        // Outside /registry/, only its value tells the review and the writer that a deleted key is a Kubernetes object.
+        PlanStep stored = step.Then is null && KubernetesKeys.Contain(step) ? step : step.WithoutOldValues();
         _file.Write(stored.Now ?? new KeyValue(), (int)step.Action);
         _file.Write(step.Then ?? new KeyValue(), step.HasLeaseEnded ? 1 : 0);
+        _file.Write(step.Heir ?? new KeyValue(), 0);
     }
 
-    /// <summary>
-    /// Returns the steps in the order in which their keys were created, so that a Kubernetes object precedes the objects that it
-    /// owns. Deletions come first, to make room in a prefix whose number of keys is limited. Only those of Kubernetes objects
-    /// come last, because the garbage collector of Kubernetes would delete an object that still refers to a deleted owner.
-    /// </summary>
+    /// <summary>Returns the steps in the order of their <see cref="PlanPosition"/>.</summary>
     public IEnumerable<PlanStep> Read()
     {
-        _puts.Sort();
-        _deletions.Sort();
-        _kubernetesDeletions.Sort();
-        foreach ((_, long offset) in _deletions.Concat(_puts).Concat(_kubernetesDeletions))
+        _order.Sort();
+        foreach ((_, _, long offset) in _order)
         {
             _file.Position = offset;
             (KeyValue now, int action) = _file.Read();
             (KeyValue then, int hasLeaseEnded) = _file.Read();
-            yield return new PlanStep((PlanAction)action, IfExists(now), IfExists(then), hasLeaseEnded == 1);
+            yield return new PlanStep((PlanAction)action, IfExists(now), IfExists(then), hasLeaseEnded == 1)
+            {
+                Heir = IfExists(_file.Read().Pair),
+            };
         }
     }
 

@@ -28,6 +28,9 @@ internal sealed record PlanKind(string Command, string Source, string WhyNoLease
         SpaceAdvice = $"A rename needs room for both names. {Copy.SpaceAdvice}",
     };
 
+    /// <summary>The way back from any of the others.</summary>
+    public static readonly PlanKind Reverse = Undo with { Command = "revert", Source = "before the plan" };
+
     /// <summary>The advice if the writes would exceed the cluster's quota or a limit.</summary>
     public string SpaceAdvice { get; private init; } = "`etcdctl du` shows what uses the space";
 

@@ -27,22 +27,19 @@ internal sealed class PlanLeaseCounts
             _takenOver += step is { Then.Lease: not 0, Now.Lease: not 0 }
                 && (step.HasLeaseEnded || step.Then.Lease != step.Now.Lease) ? 1 : 0;
 
-            // The lease of a renamed key, whose deletion has a guard, lives on under the new name.
-            _deleted += step is { Then: null, Now.Lease: not 0, Guard: null } ? 1 : 0;
+            // The lease of a renamed key, whose deletion has a guard or an heir, lives on under the other name.
+            _deleted += step is { Then: null, Now.Lease: not 0, Guard: null, Heir: null } ? 1 : 0;
         }
     }
 
-    /// <summary>Whether a key is written that has a lease before or afterwards.</summary>
-    public bool AreWritten(TimeSpan? newLeaseTtl) =>
-        _kept + _madePermanent + _takenOver + _deleted > 0 || (_replaced > 0 && newLeaseTtl is not null);
-
-    public IEnumerable<string> Notes(PlanKind kind, TimeSpan? newLeaseTtl)
+    /// <param name="namesFlags">Whether the user has flags with which skipped keys are written.</param>
+    public IEnumerable<string> Notes(PlanKind kind, TimeSpan? newLeaseTtl, bool namesFlags)
     {
         (long Count, string Text)[] notes =
         [
             (_kept, $"written with the same lease as {kind.Source}, and deleted when it ends"),
-            (_skippedForEnded, "skipped, because the lease has ended; see --ended-leases"),
-            (_skippedForLease, "skipped, because of a lease, as a lock or a registration has; see --leased-keys"),
+            (_skippedForEnded, $"skipped, because the lease has ended{See("--ended-leases")}"),
+            (_skippedForLease, $"skipped, because of a lease, as a lock or a registration has{See("--leased-keys")}"),
             (_replaced, newLeaseTtl is { } ttl
                 ? $"written with one new lease of {GoText.Duration(ttl)}, because the old one {kind.WhyNoLease}"
                 : $"made permanent, because the lease {kind.WhyNoLease}"),
@@ -51,5 +48,7 @@ internal sealed class PlanLeaseCounts
             (_deleted, $"deleted in spite of a lease, {Owners}"),
         ];
         return notes.Where(note => note.Count > 0).Select(note => $"Leases: {ValueText.Keys(note.Count)} will be {note.Text}.");
+
+        string See(string flag) => namesFlags ? $"; see {flag}" : "";
     }
 }

@@ -31,9 +31,6 @@ internal sealed class PlanReview
 
     public bool HasKubernetesObjects => _kubernetesObjects > 0;
 
-    /// <summary>Whether the plan writes a key that has a lease before or afterwards.</summary>
-    public bool HasLeases => _leases.AreWritten(_newLeaseTtl);
-
     /// <param name="newLeaseTtl">The TTL of the new lease for keys that cannot keep their own; null if they get no lease.</param>
     public static async Task<PlanReview> BeginAsync(LivePrefixClient live, PlanKind kind, TimeSpan? newLeaseTtl,
         CancellationToken cancellation) =>
@@ -61,8 +58,10 @@ internal sealed class PlanReview
             _firstKubernetesKey ??= step.Key;
         }
 
-        // A copy or a rename has its own separator, and refuses such names before it makes a plan.
-        if (step.Guard is null && _live.Prefix.Span is [.., not (byte)'/'] && step.Key.Length > _live.Prefix.Length)
+        // A copy or a rename has its own separator, and refuses such names before it makes a plan. The way back
+        // writes no other keys than its plan did.
+        if (step.Guard is null && _kind != PlanKind.Reverse && _live.Prefix.Span is [.., not (byte)'/']
+            && step.Key.Length > _live.Prefix.Length)
         {
             if (step.Key[_live.Prefix.Length] == '/')
             {
@@ -75,9 +74,10 @@ internal sealed class PlanReview
         }
     }
 
-    public IEnumerable<string> Notes()
+    public IEnumerable<string> Notes(OptionNames names)
     {
-        foreach (string note in _leases.Notes(_kind, _newLeaseTtl))
+        bool namesFlags = names == OptionNames.Flags && _kind != PlanKind.Reverse;
+        foreach (string note in _leases.Notes(_kind, _newLeaseTtl, namesFlags))
         {
             yield return note;
         }

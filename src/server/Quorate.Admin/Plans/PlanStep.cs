@@ -21,6 +21,12 @@ internal sealed record PlanStep(PlanAction Action, KeyValue? Now, KeyValue? Then
     /// </summary>
     public KeyValue? Guard { get; init; }
 
+    /// <summary>
+    /// Another key that must have this value for the step to be written: the old name of a renamed key, whose copy is reverted.
+    /// Its revision cannot be the condition, because the same plan may have to write it first.
+    /// </summary>
+    public KeyValue? Heir { get; init; }
+
     public ByteString Key => (Now ?? Then)!.Key;
 
     public bool Writes => Action is PlanAction.Create or PlanAction.Update or PlanAction.Delete;

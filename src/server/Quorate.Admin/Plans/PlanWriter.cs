@@ -33,7 +33,8 @@ internal sealed class PlanWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
 
     /// <summary>The bytes that a step adds to a transaction.</summary>
     public static long SizeOf(PlanStep step) =>
-        (2L * step.Key.Length) + (step.Then?.Value.Length ?? 0) + (step.Guard?.Key.Length ?? 0);
+        (2L * step.Key.Length) + (step.Then?.Value.Length ?? 0) + (step.Guard?.Key.Length ?? 0)
+        + (step.Heir is { } heir ? heir.Key.Length + heir.Value.Length : 0);
 
     /// <summary>Writes all steps in one transaction. Returns false, without a write, if it is too large.</summary>
     /// <param name="condition">A further condition of the transaction; null for none.</param>
@@ -88,7 +89,10 @@ internal sealed class PlanWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
             // A Kubernetes object gets a transaction, and thus a revision, of its own. After an interruption, a watcher of
             // Kubernetes resumes behind the revision of its last event, and would miss any further object of that revision.
             bool isAlone = KubernetesKeys.Contain(step);
-            if (isAlone || wasAlone || batch.Count >= _maxSteps || bytes + SizeOf(step) > _maxBytes)
+
+            // A condition does not see the writes of its own transaction, so the heirs must have been written before.
+            bool needsHeirs = step.Heir is not null && batch is [{ Heir: null }, ..];
+            if (isAlone || wasAlone || needsHeirs || batch.Count >= _maxSteps || bytes + SizeOf(step) > _maxBytes)
             {
                 await WriteBatchAsync([.. batch], cancellation).ConfigureAwait(false);
                 batch.Clear();
@@ -324,6 +328,12 @@ internal sealed class PlanWriter(LivePrefixClient live, TimeSpan? newLeaseTtl, A
             if (step.Guard is { } guard)
             {
                 RequireUnchanged(guard.Key, guard);
+            }
+
+            if (step.Heir is { } heir)
+            {
+                request.Compare.Add(
+                    new Compare { Key = heir.Key, Target = Compare.Types.CompareTarget.Value, Value = heir.Value });
             }
 
             request.Success.Add(step.Then is { } then

@@ -8,10 +8,6 @@ namespace Quorate.Admin.Plans;
 /// <summary>Compares a prefix with an earlier state of it, key by key, and finds the steps that restore that state.</summary>
 internal sealed class UndoPlanner(LivePrefixClient live, UndoTargetState target)
 {
-    private const int MaxKnownLeases = 100_000;
-
-    private readonly Dictionary<long, bool> _isAlive = [];
-
     /// <summary>Gets the present and the target state of each key that is compared, even if the key needs no step.</summary>
     public Action<KeyValue?, KeyValue?>? OnCompared { get; init; }
 
@@ -19,11 +15,19 @@ internal sealed class UndoPlanner(LivePrefixClient live, UndoTargetState target)
     /// <param name="revision">The current revision of the cluster.</param>
     /// <exception cref="Client.EtcdCompactedException">A revision of the target was compacted.</exception>
     /// <exception cref="OtherClusterException">The cluster has never been in the state of the target.</exception>
-    public async IAsyncEnumerable<PlanStep> PlanAsync(long revision, [EnumeratorCancellation] CancellationToken cancellation)
+    /// <remarks>
+    /// If the revision is compacted meanwhile, the present state may be read at a later one. That is safe because each step is
+    /// written only if its own key still has the revision that was read here.
+    /// </remarks>
+    public IAsyncEnumerable<PlanStep> PlanAsync(long revision, CancellationToken cancellation) =>
+        PlanAsync(live.ReadAsync(revision, mayAdvance: true, cancellation), cancellation);
+
+    /// <summary>Returns the steps that lead from a given state to the target.</summary>
+    /// <param name="state">The keys of the prefix, in their order.</param>
+    public async IAsyncEnumerable<PlanStep> PlanAsync(IAsyncEnumerable<KeyValue> state,
+        [EnumeratorCancellation] CancellationToken cancellation)
     {
-        // If the given revision is compacted meanwhile, the present state may be read at a later one. That is safe because each
-        // step is written only if its own key still has the revision that was read here.
-        await using var present = new KeyCursor(live.ReadAsync(revision, mayAdvance: true, cancellation));
+        await using var present = new KeyCursor(state);
         await using var past = new KeyCursor(target.Pairs);
         await using KeyCursor? end = target.AtEnd is null ? null : new KeyCursor(target.AtEnd);
         foreach (KeyCursor cursor in new[] { past, end, present }.OfType<KeyCursor>())
@@ -47,7 +51,7 @@ internal sealed class UndoPlanner(LivePrefixClient live, UndoTargetState target)
         }
     }
 
-    private static bool AreEqual(KeyValue? left, KeyValue? right) => left?.Value == right?.Value && left?.Lease == right?.Lease;
+    public static bool AreEqual(KeyValue? left, KeyValue? right) => left?.Value == right?.Value && left?.Lease == right?.Lease;
 
     /// <summary>
     /// Checks that the earlier state is really from this cluster. The cluster ID cannot show that, because clusters that were
@@ -92,26 +96,9 @@ internal sealed class UndoPlanner(LivePrefixClient live, UndoTargetState target)
     /// The keys of locks and elections are named after their lease. If a released one came back, others would wait for a holder
     /// who does not know of it.
     /// </summary>
-    private static bool IsOfLock(KeyValue pair) =>
+    public static bool IsOfLock(KeyValue pair) =>
         pair.Lease != 0 && pair.Key.Span.EndsWith(Encoding.ASCII.GetBytes($"/{pair.Lease:x}"));
 
-    private async ValueTask<bool> IsAliveAsync(long lease, CancellationToken cancellation)
-    {
-        if (target.IsOfOtherCluster)
-        {
-            return false;
-        }
-
-        if (!_isAlive.TryGetValue(lease, out bool isAlive))
-        {
-            if (_isAlive.Count == MaxKnownLeases)
-            {
-                _isAlive.Clear();
-            }
-
-            _isAlive[lease] = isAlive = await live.IsAliveAsync(lease, cancellation).ConfigureAwait(false);
-        }
-
-        return isAlive;
-    }
+    private async ValueTask<bool> IsAliveAsync(long lease, CancellationToken cancellation) =>
+        !target.IsOfOtherCluster && await live.GrantedTtlAsync(lease, cancellation).ConfigureAwait(false) is not null;
 }

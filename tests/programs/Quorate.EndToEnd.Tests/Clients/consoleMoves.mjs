@@ -4,7 +4,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { base64, button, call, open, picture, put, shownCommand } from './consoleBrowser.mjs';
 import { grant, keysOf, MARKUP, numbered, openAs, putAll, runAsUser } from './consoleWork.mjs';
-import { answer, redrawn, sendTwice, stored, visit } from './consoleWork.mjs';
+import { answer, notice, redrawn, sendTwice, stored, visit } from './consoleWork.mjs';
 
 /** Returns the dialog, which then shows the plan or an error. */
 async function plan(page, action, name) {
@@ -152,6 +152,47 @@ export async function moveLargeFolder() {
     await answer(page, 'Copy', 'Copied 30 keys.');
 }
 
+/** Going back leaves the keys of others alone, half of a rename is called that, and a repeated copy counts only its writes. */
+export async function goBack() {
+    await putAll({ ...numbered('/w/old/', 70, 'v'), '/w/half/one/a': '1', '/w/half/one/b': '2' });
+    const page = await openAs('ann', 'keys?prefix=/w/old/');
+    const undo = async () => {
+        await button(page, 'Undo').click();
+        await button(page.getByRole('dialog'), 'Undo').click();
+        await page.getByText(/^Done/).waitFor();
+    };
+    await plan(page, 'Rename…', '/w/new/');
+    await redrawn(page, () => button(page.getByRole('dialog'), 'Rename').click());
+    const back = page.getByRole('link', { name: 'Undo this rename' });
+    await back.waitFor();
+    await putAll({ '/w/new/0001': 'theirs', '/w/new/own': 'theirs', '/w/old/0002': 'default' });
+    await back.click();
+    await notice(page, 'Renamed 70 keys.');
+    const counts = 'Keys: 69 to create, 0 to update, 68 to delete, 3 to skip.';
+    await page.getByText(counts).waitFor();
+    assert.ok(runAsUser(`${await shownCommand(page, '--reverse')} --dry-run`).includes(counts));
+    await undo();
+    assert.deepEqual(await stored('/w/old/'), { ...numbered('', 70, 'v'), '0002': 'default' });
+    assert.deepEqual(await stored('/w/new/'), { '0001': 'theirs', '0002': 'v', own: 'theirs' });
+
+    await visit(page, 'keys?prefix=/w/half/one/');
+    await page.getByRole('link', { name: 'b', exact: true }).waitFor();
+    await plan(page, 'Rename…', '/w/half/two/');
+    await answer(page, 'Rename', 'Renamed 2 keys.');
+    await visit(page, 'changes?prefix=/w/half/two/');
+    await page.getByRole('link', { name: 'Undo only this' }).click();
+    await page.getByText('also changed 2 keys outside this prefix').waitFor();
+    await page.getByRole('link', { name: 'Undo all of revision' }).click();
+    await page.getByText('Keys: 2 to create, 0 to update, 2 to delete, 0 to skip.').waitFor();
+    await undo();
+    assert.deepEqual(await stored('/w/half/'), { 'one/a': '1', 'one/b': '2' });
+
+    await putAll({ '/w/half/two/a': '1' });
+    await visit(page, 'keys?prefix=/w/half/one/');
+    await plan(page, 'Copy to…', '/w/half/two/');
+    await answer(page, 'Copy', 'Copied 1 key. Copies that were there already: 1.');
+}
+
 /** The page imports its own export by the rules of the command, and the import can be undone. */
 export const importFile = () =>
     inFolder(async (folder) => {
@@ -195,11 +236,12 @@ export const importFile = () =>
         assert.deepEqual(others, { markup: MARKUP, raced: 'file', same: '1', '\xff': '\x00\xfe' });
         assert.equal((await call('/v3/lease/timetolive', { ID: leased.split('@')[1] })).grantedTTL, '600');
 
+        await putAll({ '/w/in/later': 'theirs' });
         await page.getByRole('link', { name: 'Undo this import' }).click();
         await button(page, 'Undo').click();
         await button(page.getByRole('dialog'), 'Undo').click();
-        await page.getByText('Done, except for these keys:').waitFor();
-        assert.deepEqual(await stored('/w/in/'), { extra: 'e', leased, markup: 'old', raced: 'theirs', same: '1' });
+        await page.getByText('Done.', { exact: true }).waitFor();
+        assert.deepEqual(await stored('/w/in/'), { extra: 'e', later: 'theirs', markup: 'old', raced: 'theirs', same: '1' });
 
         await call('/v3/kv/deleterange', keysOf('/w/out/'));
         await visit(page, 'import');

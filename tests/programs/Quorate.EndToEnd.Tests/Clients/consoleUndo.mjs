@@ -12,7 +12,7 @@ async function stored(prefix) {
 
 /**
  * Finds and undoes an accidental deletion. Restored keys keep their leases, a key that was written after the preview is left
- * alone, and the undo can itself be undone, except for the key that has a lease.
+ * alone, and the undo can itself be undone without touching that key.
  */
 export async function undo() {
   const [alive, ended] = [await call('/v3/lease/grant', { TTL: 3600 }), await call('/v3/lease/grant', { TTL: 3600 })];
@@ -54,12 +54,12 @@ export async function undo() {
   assert.deepEqual(await stored('/shop'), [good[0], '/shop/later=5', good[2], '/shop/raced=theirs', ...good.slice(4)]);
 
   await link(page, 'Undo this undo').click();
-  await page.getByText('Keys: 0 to create, 0 to update, 201 to delete, 1 to skip.').waitFor();
+  await page.getByText('Keys: 0 to create, 0 to update, 202 to delete, 1 to skip.').waitFor();
   await button(page, 'Undo').click();
   await button(page.getByRole('dialog'), 'Undo').click();
   await page.getByText('Done, except for these keys:').waitFor();
-  assert.match(await page.locator('.events').textContent(), /^skip\/shop\/aliveit has a lease/);
-  assert.deepEqual(await stored('/shop'), [good[0], '/shop/later=5', '/shop/raced=theirs']);
+  assert.match(await page.locator('.events').textContent(), /^skip\/shop\/racedit was changed later/);
+  assert.deepEqual(await stored('/shop'), ['/shop/later=5', '/shop/raced=theirs']);
 }
 
 /** The page does not write a plan that has objects of Kubernetes, or that would stop at a limit. */

@@ -66,7 +66,7 @@ public sealed class ConsoleUndoTests
     [InlineData("""{"file":1}""", "has no file")]
     [InlineData("""{"file":"?"}""", "has no file in base64")]
     [InlineData("""{"file":"ew=="}""", "line 1: the file is empty or ends too early")]
-    [InlineData("""{"file":"eyJrZXlzIjpbXX0=","deletes":true}""", "--delete refuses a file without keys")]
+    [InlineData("""{"file":"eyJrZXlzIjpbXX0=","deletes":true}""", "that the file lacks.* refuses a file without keys")]
     public async Task An_import_that_is_invalid_gets_its_reason(string request, string reason)
     {
         await using UndoCluster cluster = await UndoCluster.StartAsync();

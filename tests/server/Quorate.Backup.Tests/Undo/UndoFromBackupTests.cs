@@ -40,6 +40,19 @@ public sealed class UndoFromBackupTests : IDisposable
     }
 
     [Fact]
+    public async Task The_way_back_from_an_undo_reads_its_compacted_start_from_the_backup()
+    {
+        await using var member = await BackedUpMember.StartAsync();
+        await BackUpMistakeAsync(member);
+        await using var etcd = new UndoCluster(member.Client);
+        string output = await etcd.OutputAsync("undo", "/p/", From, "--revision=4", "--yes");
+        await etcd.Client.CompactAsync(await etcd.PutAsync("/p/b=later"));
+
+        await etcd.OutputAsync([.. UndoCluster.CommandsIn(output)[^1], "--yes"]);
+        Assert.Equal("/p/b=later /q=3", await etcd.StateAsync());
+    }
+
+    [Fact]
     public async Task Etcdutl_undo_from_a_backup_succeeds_even_if_the_cluster_compacts_during_the_command()
     {
         await using var member = await BackedUpMember.StartAsync();

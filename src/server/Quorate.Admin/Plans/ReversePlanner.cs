@@ -1,0 +1,145 @@
+using System.Runtime.CompilerServices;
+using Quorate.Protocol.KeyValues;
+
+namespace Quorate.Admin.Plans;
+
+/// <summary>
+/// Plans the way back from an undo, an import, a copy or a rename, finished or not. It touches only the keys that this plan has
+/// written, and only those that still hold what it wrote.
+/// </summary>
+/// <remarks>
+/// Nothing records what a plan has written. Its steps are therefore made again, from the state before its first write, and
+/// compared with the present. The order of the writes shows how far an interrupted plan can have come. Within that part, a key
+/// that somebody else has given exactly the planned state cannot be told from one that the plan has written.
+/// </remarks>
+/// <param name="kind">The kind of the plan that is reverted.</param>
+/// <param name="newLeaseTtl">The TTL of the lease that it has granted for keys that could not keep their own.</param>
+internal sealed class ReversePlanner(LivePrefixClient live, PlanKind kind, TimeSpan? newLeaseTtl)
+{
+    /// <summary>Returns a step for each key that goes back, and a skipped one for each that cannot. It writes nothing.</summary>
+    /// <param name="plan">
+    /// The steps of the plan, which are read twice. The deletion of a renamed key directly precedes the step for its copy.
+    /// </param>
+    public async IAsyncEnumerable<PlanStep> PlanAsync(IAsyncEnumerable<PlanStep> plan,
+        [EnumeratorCancellation] CancellationToken cancellation)
+    {
+        IAsyncEnumerable<(PlanStep Planned, KeyValue? Now)> keys =
+            live.LookUpAsync(plan.Where(step => step.Writes), step => step.Key, PlanWriter.SizeOf, cancellation);
+        PlanPosition? end = await FindEndAsync(keys).ConfigureAwait(false);
+        bool isSourceBack = false;
+        await foreach ((PlanStep planned, KeyValue? now) in keys.ConfigureAwait(false))
+        {
+            bool isReached = end is not { } first || PlanPosition.Of(planned).Precedes(first);
+            PlanStep? step = await StepAsync(planned, now, isReached, cancellation).ConfigureAwait(false);
+            if (kind == PlanKind.Rename && planned.Then is null)
+            {
+                isSourceBack = step is null || step.Writes;
+            }
+            else if (kind == PlanKind.Rename && step is { Writes: true })
+            {
+                step = isSourceBack ? step with { Heir = planned.Guard } : step with { Action = PlanAction.SkipOnlyCopy };
+            }
+
+            if (step is not null)
+            {
+                yield return step;
+            }
+        }
+    }
+
+    /// <summary>Returns the first step that the plan has certainly not reached; null if it may have finished.</summary>
+    private async Task<PlanPosition?> FindEndAsync(IAsyncEnumerable<(PlanStep Planned, KeyValue? Now)> keys)
+    {
+        PlanPosition? end = null, unwrittenLastCopy = null;
+        bool isSourceUntouched = false;
+        await foreach ((PlanStep planned, KeyValue? now) in keys.ConfigureAwait(false))
+        {
+            // A missing key proves nothing, because somebody may have deleted it again. Nor does a put of an undo, which skips
+            // the keys that it cannot write.
+            bool isUntouched = now?.ModRevision == planned.Now?.ModRevision;
+            if (isUntouched && now is not null && (kind.IsStrict || planned.Then is null))
+            {
+                EndAt(PlanPosition.Of(planned));
+            }
+
+            if (planned.Then is null)
+            {
+                isSourceUntouched = isUntouched;
+            }
+            else if (kind == PlanKind.Rename)
+            {
+                unwrittenLastCopy = isUntouched && isSourceUntouched ? PlanPosition.Of(planned) : null;
+            }
+        }
+
+        // A rename deletes nothing before its last copy is written.
+        if (unwrittenLastCopy is { } copy)
+        {
+            EndAt(copy);
+        }
+
+        return end;
+
+        void EndAt(PlanPosition position)
+        {
+            if (end is not { } known || position.Precedes(known))
+            {
+                end = position;
+            }
+        }
+    }
+
+    /// <summary>Returns null if the key is as it was before the plan.</summary>
+    private async ValueTask<PlanStep?> StepAsync(PlanStep planned, KeyValue? now, bool isReached, CancellationToken cancellation)
+    {
+        KeyValue? before = planned.Now;
+        if (UndoPlanner.AreEqual(before, now))
+        {
+            return null;
+        }
+
+        bool isOwn = isReached && await HoldsAsync(planned, now, cancellation).ConfigureAwait(false);
+        bool hasEnded = isOwn && before is { Lease: not 0 }
+            && await live.GrantedTtlAsync(before.Lease, cancellation).ConfigureAwait(false) is null;
+        return new PlanStep((now, before) switch
+        {
+            _ when !isOwn => PlanAction.SkipChanged,
+            _ when hasEnded => PlanAction.SkipLeaseEnded,
+
+            // Whoever has written the key of a lock, somebody may hold it by now, or may have released it.
+            _ when UndoPlanner.IsOfLock(now ?? before!) => PlanAction.SkipLeased,
+            (null, _) => PlanAction.Create,
+            (_, null) => PlanAction.Delete,
+            _ => PlanAction.Update,
+        }, now, before, hasEnded);
+    }
+
+    /// <summary>Whether a key holds what a step writes.</summary>
+    private async ValueTask<bool> HoldsAsync(PlanStep planned, KeyValue? now, CancellationToken cancellation)
+    {
+        if (now?.Value != planned.Then?.Value)
+        {
+            return false;
+        }
+
+        if (now is not { Lease: not 0 })
+        {
+            return planned.HasLeaseEnded ? newLeaseTtl is null : planned.Then is not { Lease: not 0 };
+        }
+
+        // A program that registers again writes the same value, so a leased key must not have been written a second time.
+        if (now.Version != (now.CreateRevision == planned.Now?.CreateRevision ? planned.Now.Version + 1 : 1))
+        {
+            return false;
+        }
+
+        if (!planned.HasLeaseEnded)
+        {
+            return now.Lease == planned.Then!.Lease;
+        }
+
+        // The ID of the lease that the plan has granted is unknown, but its TTL is not.
+        return newLeaseTtl is { } ttl
+            && await live.GrantedTtlAsync(now.Lease, cancellation).ConfigureAwait(false) == (long)Math.Ceiling(ttl.TotalSeconds);
+    }
+}
