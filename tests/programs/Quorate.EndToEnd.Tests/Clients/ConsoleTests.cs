@@ -197,7 +197,8 @@ public sealed class ConsoleTests
         [
             $"enableAuthentication {host}", "previews", "largeValues", "search", "brokenJson", "newBinaryKey", "moveKey",
             "moveFolder", "moveLargeFolder", "importFile", "timeToLive", "revokeLease", "accounts", "ownAccess", "doubleClick",
-            "resentDeletion", "readOnlyWork", "endedLogin", "truthfulPages", "leftUndo", $"noRoomToMove {host}", .. further,
+            "resentDeletion", "readOnlyWork", "endedLogin", "truthfulPages", "leftUndo", "goBack", $"noRoomToMove {host}",
+            .. further,
         ]);
     }
 
