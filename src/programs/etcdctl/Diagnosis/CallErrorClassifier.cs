@@ -16,7 +16,7 @@ internal static class CallErrorClassifier
         or { Code: StatusCode.Unavailable, Kind: EtcdErrorKind.Other }
 
         // etcd 3.4 reports its own time limit with the code Unknown.
-        or { Code: StatusCode.Unknown, Kind: EtcdErrorKind.Other, IsTransient: true };
+        or { Code: StatusCode.Unknown, Message: "context deadline exceeded" };
 
     /// <summary>Whether a call can fail in this way because the cluster has no quorum.</summary>
     public static bool MayLackQuorum(Exception error) => IsUnanswered(error) || CallErrorOf(error)?.Kind
