@@ -38,6 +38,9 @@ internal sealed class MemberConnection
     private readonly CallInvoker _observedCalls;
     private readonly CancellationTokenSource _closed = new();
     private readonly CancellationTokenRegistration _disposal;
+
+    /// <summary>Completed when the first call has ended. By then, .NET offers the first socket to all calls.</summary>
+    private readonly TaskCompletionSource _used = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _holders = 1;
     private int _isRetired;
     private int _sockets;
@@ -119,6 +122,7 @@ internal sealed class MemberConnection
 
     public void Release()
     {
+        _used.TrySetResult();
         if (Interlocked.Decrement(ref _holders) == 0)
         {
             // Cancelling _closed closes the sockets, so the remaining streams fail as after a lost connection. The channel is not
@@ -221,11 +225,13 @@ internal sealed class MemberConnection
     /// <summary>
     /// Throws if the first socket has taken the request meanwhile, which .NET then ignores. .NET gives a new socket to its first
     /// call before it offers it to others, so a second call can find none, and asks for another. Behind a load balancer, that one
-    /// would lead to another member than the one that was checked.
+    /// would lead to another member than the one that was checked. That can happen only before the first call has ended. A later
+    /// dial must not wait, because it may replace a socket that a proxy is closing.
     /// </summary>
     private async Task RequireNeedAsync(HttpRequestMessage request, TimeSpan wait, CancellationToken cancellation)
     {
-        await Task.Delay(wait, _options.NetworkTime, cancellation).ConfigureAwait(false);
+        await _used.Task.WaitAsync(wait, _options.NetworkTime, cancellation)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 #pragma warning disable SYSLIB5008 // Nothing else tells whether a request has been sent.
         if (request.ConnectionId is not null)
 #pragma warning restore SYSLIB5008
@@ -237,7 +243,7 @@ internal sealed class MemberConnection
     private async ValueTask<Stream> DialAsync(HttpRequestMessage request, CancellationToken cancellation)
     {
         TimeSpan wait = s_handOver - _options.NetworkTime.GetElapsedTime(Volatile.Read(ref _openedAt));
-        if (Volatile.Read(ref _sockets) == 1 && wait > TimeSpan.Zero)
+        if (!_used.Task.IsCompleted && Volatile.Read(ref _sockets) == 1 && wait > TimeSpan.Zero)
         {
             await RequireNeedAsync(request, wait, cancellation).ConfigureAwait(false);
         }
