@@ -73,6 +73,12 @@ internal static class ErrorTable
         // etcd, and Quorate up to 0.5, may fail a lease renewal with this error when the leader steps down.
         StatusCode.Unknown when text == "not a primary lessor" => ErrorTraits.Outage,
 
+        // A Go member that is being removed fails its writes with this. It may already have passed them on to the leader.
+        StatusCode.Unknown when text == "raft: stopped" => ErrorTraits.Outage,
+
+        // A Go member has not put the write into its log, as during a transfer of the leadership (spec 08 §11).
+        StatusCode.Unknown when text == "raft proposal dropped" => ErrorTraits.Outage | ErrorTraits.Refused,
+
         // Errors about a lack of memory or a server's own limits begin with "etcdserver: ", unlike gRPC's size errors. They are
         // refusals, unless they contain the separate word "response", with which Quorate says that only the response could not be
         // sent. The request may have been applied then, so it must not count as refused.
