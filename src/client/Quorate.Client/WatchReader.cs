@@ -47,6 +47,9 @@ internal sealed class WatchReader : IDisposable
     private bool _isStarted;
     private bool _needsFragments;
 
+    /// <summary>Whether the next response is the first of its stream.</summary>
+    private bool _isOpening;
+
     /// <summary>The endpoints at which the token was tried since the watch last ran; null if none has refused it.</summary>
     private HashSet<Endpoint>? _askedAboutToken;
 
@@ -285,6 +288,7 @@ internal sealed class WatchReader : IDisposable
         try
         {
             await stream.SendAsync(new WatchRequest { CreateRequest = request }, _cancellation).ConfigureAwait(false);
+            _isOpening = true;
             return _stream = stream;
         }
         catch
@@ -303,6 +307,12 @@ internal sealed class WatchReader : IDisposable
     {
         // The stream was opened with the cancellation token, so it ends with it. Passing the token again would only cost time.
         Task<bool> next = stream.ResponseStream.MoveNext(CancellationToken.None);
+        if (_isOpening && Cluster.TokenStalls.MayStall(_route!.Token))
+        {
+            next = Cluster.TokenStalls.AwaitAsync(next, _route.Endpoint, _route.Token);
+        }
+
+        _isOpening = false;
         return _leaderlessSince is null && (next.IsCompleted || StartTimeLeft is null) ? next : LimitAsync(next);
     }
 
@@ -323,8 +333,7 @@ internal sealed class WatchReader : IDisposable
             }
         }
 
-        _ = next.ContinueWith(static abandoned => abandoned.Exception, CancellationToken.None,
-            TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        DuplexCalls.Abandon(next);
         return _leaderlessSince is null ? throw new TimeoutException("the member does not respond") : false;
     }
 

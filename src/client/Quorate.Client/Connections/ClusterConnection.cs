@@ -53,6 +53,7 @@ internal class ClusterConnection : IAsyncDisposable
         Options = options = EffectiveOptions.Of(options);
         Log = new ClientLog(new NonThrowingLogger(options.LoggerFactory.CreateLogger(ClientTelemetry.Name)));
         Endpoints = new EndpointPool(options, Log);
+        TokenStalls = new TokenStallCheck(this, _closing.Token);
         _token = options.Token;
         if (options.MemberRefresh is { } interval)
         {
@@ -68,6 +69,8 @@ internal class ClusterConnection : IAsyncDisposable
     public ClientLog Log { get; }
 
     public EndpointPool Endpoints { get; }
+
+    public TokenStallCheck TokenStalls { get; }
 
     /// <summary>
     /// The token that calls carry. It is null while there is none, as before a login or after a refused token was discarded. It
@@ -249,6 +252,9 @@ internal class ClusterConnection : IAsyncDisposable
         }
     }
 
+    public static CallOptions ToOptions(string? token, DateTime? deadline, CancellationToken cancellation) =>
+        new(string.IsNullOrEmpty(token) ? null : new Metadata { { "token", token } }, deadline, cancellation);
+
     /// <summary>Requests a token if the client has a user and no token yet.</summary>
     public async Task AuthenticateAsync(TimeSpan? limit, CancellationToken cancellation)
     {
@@ -363,7 +369,8 @@ internal class ClusterConnection : IAsyncDisposable
                     await ((Task)started.ResponseAsync).WaitAsync(Endpoint.Patience, Options.NetworkTime, CancellationToken.None)
                         .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                     TAnswer answer = await (started.ResponseAsync.IsCompleted ? started.ResponseAsync
-                        : AwaitLateAsync(started, endpoint, connection, isRead, asksForLeader, deadline)).ConfigureAwait(false);
+                        : AwaitLateAsync(started, endpoint, connection, token, isRead, asksForLeader, deadline))
+                        .ConfigureAwait(false);
                     if (asksForLeader)
                     {
                         endpoint.Succeeded();
@@ -422,16 +429,17 @@ internal class ClusterConnection : IAsyncDisposable
 
     /// <summary>
     /// Waits for a response that is late, and meanwhile checks the health of the endpoint. A read is abandoned, so that it can be
-    /// retried elsewhere, if the member is silent or has lost its leader. The check is repeated for reads, because a member needs
-    /// some time to notice that loss. A write keeps waiting until its deadline, because it may still succeed at this member and
-    /// must not be repeated.
+    /// retried elsewhere, if the member is silent or has lost its leader, or if its token stalls. The check is repeated for
+    /// reads, because a member needs some time to notice that loss. A write keeps waiting until its deadline, because it may
+    /// still succeed at this member and must not be repeated.
     /// </summary>
-    private async Task<T> AwaitLateAsync<T>(AsyncUnaryCall<T> call, Endpoint endpoint, MemberConnection connection, bool isRead,
-        bool asksForLeader, Deadline deadline)
+    private async Task<T> AwaitLateAsync<T>(AsyncUnaryCall<T> call, Endpoint endpoint, MemberConnection connection,
+        string? token, bool isRead, bool asksForLeader, Deadline deadline)
     {
         Task response = call.ResponseAsync;
         for (bool checks = true; !response.IsCompleted && (checks || deadline.Left is not null); checks = isRead)
         {
+            bool stalls = TokenStalls.ReportLate(endpoint, token);
             if (checks && !connection.IsRetired)
             {
                 await Task.WhenAny(response, endpoint.CheckAsync()).ConfigureAwait(false);
@@ -442,6 +450,7 @@ internal class ClusterConnection : IAsyncDisposable
                 // gRPC's own timer follows the wall clock, which can be set back, so the deadline is also enforced here.
                 _ when deadline.HasPassed => new(new Status(StatusCode.DeadlineExceeded, DeadlineText)),
                 true when connection.IsSilent => connection.Silence().ToCallError(),
+                true when stalls => new(new Status(StatusCode.Unavailable, TokenStallCheck.Reason)),
                 true when asksForLeader && endpoint.LacksLeader =>
                     new(new Status(StatusCode.Unavailable, EtcdErrors.NoLeader.Message)),
                 _ => null,
@@ -458,9 +467,6 @@ internal class ClusterConnection : IAsyncDisposable
 
         return await call.ResponseAsync.ConfigureAwait(false);
     }
-
-    private static CallOptions ToOptions(string? token, DateTime? deadline, CancellationToken cancellation) =>
-        new(string.IsNullOrEmpty(token) ? null : new Metadata { { "token", token } }, deadline, cancellation);
 
     /// <summary>
     /// Decides whether to repeat a failed call. Without a connection, no member received the call, so it is always safe to

@@ -23,6 +23,10 @@ internal static class DuplexCalls
         }
     }
 
+    /// <summary>Keeps .NET from reporting the exception of a task as unobserved if nobody awaits it.</summary>
+    public static void Abandon(Task task) => _ = task.ContinueWith(static ended => ended.Exception, CancellationToken.None,
+        TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+
     /// <summary>Presents a stream with one request and one response as a unary call, so that it is retried like one.</summary>
     public static AsyncUnaryCall<TResponse> AsUnary<TRequest, TResponse>(Func<AsyncDuplexStreamingCall<TRequest, TResponse>> open,
         TRequest request)
@@ -30,10 +34,8 @@ internal static class DuplexCalls
         AsyncDuplexStreamingCall<TRequest, TResponse>? call = null;
         Task<TResponse> response = ExchangeAsync();
 
-        // Observe the exception here, because nobody awaits the response of an abandoned call, and .NET would report it as
-        // unobserved.
-        _ = response.ContinueWith(static ended => ended.Exception, CancellationToken.None,
-            TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        // Nobody awaits the response if the call is given up.
+        Abandon(response);
         return new(response, Task.FromResult(Metadata.Empty), () => call!.GetStatus(), () => [], () => call?.Dispose());
 
         async Task<TResponse> ExchangeAsync()

@@ -165,7 +165,7 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
                     .ConfigureAwait(false);
                 using (stream)
                 {
-                    failure = await ServeAsync(stream, () =>
+                    failure = await ServeAsync(stream, endpoint, () =>
                     {
                         pause = s_pause;
                         endpoint.Succeeded();
@@ -202,12 +202,11 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
     /// Renews leases on a stream until it fails, and returns the reason. Returns null when there are no more leases.
     /// </summary>
     private async Task<string?> ServeAsync(AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> stream,
-        Action answered)
+        Endpoint endpoint, Action answered)
     {
         DiscardRequests();
         Task reading = ReadAsync(stream.ResponseStream, answered);
-        _ = reading.ContinueWith(static ended => ended.Exception, CancellationToken.None,
-            TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+        DuplexCalls.Abandon(reading);
         while (true)
         {
             Task added = Added();
@@ -241,6 +240,7 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
 
             if (leases.Any(lease => lease.AskedAt is { } asked && _time.GetElapsedTime(asked) >= Patience(lease)))
             {
+                connection.TokenStalls.ReportLate(endpoint, connection.Token);
                 return "no response in time";
             }
         }
