@@ -48,6 +48,8 @@ internal sealed class ConsoleClientFactory(int maxMessageBytes, Supervisor super
         {
             Endpoints = [$"http://{Self}"],
             Token = token.Length > 0 ? token : null,
+            KeepsEtcdTexts = true,
+            FreesBuffers = true,
             MaxReceiveBytes = Math.Max(MaxResponseBytes, maxMessageBytes),
             WrapHandler = network => new Router(this, serve, FindObstacle) { InnerHandler = network },
         });
