@@ -23,7 +23,7 @@ HostApplicationBuilder builder = Host.CreateApplicationBuilder();
 builder.Logging.SetMinimumLevel(LogLevel.Warning).AddFilter("Microsoft.Extensions.Diagnostics.HealthChecks", LogLevel.None);
 builder.Configuration["ConnectionStrings:etcd"] = $"{etcd.Endpoint};callTimeout=5s";
 builder.Configuration.AddEtcd("settings/");
-builder.Services.AddEtcdClient("etcd");
+builder.Services.AddEtcdClient("etcd").AddEtcdCache<decimal>("prices/");
 builder.Services.AddHealthChecks().AddEtcd();
 builder.Services.AddLeaderElected<Worker>("jobs/count", options => options.Ttl = lease);
 builder.Services.AddEtcdRegistration("web", "http://10.0.0.7:8080", options => options.Ttl = lease);
@@ -61,6 +61,9 @@ Console.WriteLine("-- the cluster is back");
 await admin.PutAsync("settings/Greeting", "good day");
 var settings = host.Services.GetRequiredService<IConfiguration>();
 await UntilAsync("a changed setting arrives", () => Task.FromResult(settings["Greeting"] == "good day"));
+await admin.PutAsync("prices/tea", "2.5");
+var prices = host.Services.GetRequiredService<EtcdCache<decimal>>();
+await UntilAsync("a new price arrives", () => Task.FromResult(prices.Current.GetValueOrDefault("tea") == 2.5m));
 await UntilAsync("the worker runs again", () => Task.FromResult(Worker.Starts > 1 && Worker.Running == 1));
 await UntilAsync("this host is registered again, with a new lease", async () =>
     await client.GetAsync(Registration) is { } registration && registration.Lease != lostLease);

@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Logging;
@@ -23,13 +24,33 @@ public static class EtcdClientServices
         Func<IServiceProvider, EtcdClientOptions> options) =>
         services.AddKeyedSingleton(key, (provider, _) => Create(provider, options(provider)));
 
-    /// <summary>Adds a health check that reads a key with the registered client.</summary>
+    /// <summary>
+    /// Adds a health check that reads a key with the registered client. It is degraded while a registered cache of that client,
+    /// or settings from etcd, are not current.
+    /// </summary>
     /// <param name="key">The key of the client among several registered clients; null for the client without a key.</param>
     public static IHealthChecksBuilder AddEtcd(this IHealthChecksBuilder checks, string name = "etcd", object? key = null,
         HealthStatus? failureStatus = null, IEnumerable<string>? tags = null) =>
-        checks.Add(new HealthCheckRegistration(name, provider => new EtcdHealthCheck(key is null
-            ? provider.GetRequiredService<EtcdClient>()
-            : provider.GetRequiredKeyedService<EtcdClient>(key)), failureStatus, tags));
+        checks.Add(new HealthCheckRegistration(name, provider => CreateCheck(provider, key), failureStatus, tags));
+
+    private static EtcdHealthCheck CreateCheck(IServiceProvider provider, object? key)
+    {
+        IEnumerable<IClusterCopy> settings = SettingsIn(provider.GetService<IConfiguration>());
+        return key is null
+            ? new(provider.GetRequiredService<EtcdClient>()) { Copies = [.. provider.GetServices<IClusterCopy>(), .. settings] }
+            : new(provider.GetRequiredKeyedService<EtcdClient>(key))
+            {
+                Copies = [.. provider.GetKeyedServices<IClusterCopy>(key), .. settings],
+            };
+    }
+
+    private static IEnumerable<IClusterCopy> SettingsIn(IConfiguration? configuration) =>
+        ((configuration as IConfigurationRoot)?.Providers ?? []).SelectMany(source => source switch
+        {
+            IClusterCopy settings => [settings],
+            ChainedConfigurationProvider chained => SettingsIn(chained.Configuration),
+            _ => [],
+        });
 
     /// <summary>
     /// Creates a client. If the options still have the default logger factory, the client gets the program's instead.

@@ -72,9 +72,12 @@ internal sealed partial class BackgroundLoop(string activity, ILogger logger, Ti
         }
 
         LogLevel level = LogLevel.Debug;
-        if (_logged is not { } last || last.Message != error.Message || time.GetElapsedTime(last.At) >= s_reminder)
+
+        // The message of an EtcdException also has the member and the key, which can differ in each attempt.
+        string text = (error as EtcdException)?.Detail ?? error.Message;
+        if (_logged is not { } last || last.Message != text || time.GetElapsedTime(last.At) >= s_reminder)
         {
-            _logged = (error.Message, time.GetTimestamp());
+            _logged = (text, time.GetTimestamp());
             level = error is EtcdException && !isDenied ? LogLevel.Warning : LogLevel.Error;
         }
 

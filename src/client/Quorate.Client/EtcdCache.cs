@@ -206,8 +206,12 @@ public class EtcdCache : IAsyncDisposable
     /// Copies an error for one caller. Throwing modifies an exception's stack trace, so several threads must not throw the same
     /// object.
     /// </summary>
-    private static EtcdException Copy(EtcdException error) =>
-        new(error.Code, error.Message, error) { Advice = error.Advice, IsTransient = error.IsTransient };
+    private static EtcdException Copy(EtcdException error) => new(error.Code, error.Detail, error)
+    {
+        Description = error.Description,
+        Advice = error.Advice,
+        IsTransient = error.IsTransient,
+    };
 
     private async Task FollowAsync()
     {

@@ -90,7 +90,7 @@ public partial class EtcdClient
                 _ = await snapshot.ReadAsync(Memory<byte>.Empty, cancellation).ConfigureAwait(false);
                 return snapshot;
             }
-            catch (EtcdException error) when (!hasNewToken && Connection.TryReauthenticate(error.Message))
+            catch (EtcdException error) when (!hasNewToken && Connection.TryReauthenticate(error.Detail))
             {
                 await snapshot.DisposeAsync().ConfigureAwait(false);
             }
@@ -112,14 +112,16 @@ public partial class EtcdClient
 
     private async Task<SnapshotStream> RequestSnapshotAsync(CancellationToken cancellation)
     {
+        var request = new SnapshotRequest();
         try
         {
-            return new SnapshotStream(await OpenAsync((calls, options) => new Maintenance.MaintenanceClient(calls)
-                .Snapshot(new SnapshotRequest(), options), cancellation).ConfigureAwait(false));
+            (AsyncServerStreamingCall<SnapshotResponse> call, Endpoint member) = await OpenAtAsync((calls, options) =>
+                new Maintenance.MaintenanceClient(calls).Snapshot(request, options), cancellation).ConfigureAwait(false);
+            return new SnapshotStream(call, error => Describe(error, request, member));
         }
         catch (RpcException error)
         {
-            throw CallFailure.Explain(error, isRead: true);
+            throw Describe(CallFailure.Explain(error, isRead: true), request, member: null);
         }
     }
 

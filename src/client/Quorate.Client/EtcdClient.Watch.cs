@@ -141,14 +141,16 @@ public partial class EtcdClient
     }
 
     /// <summary>Reads the next changes, or the next progress report, which has no changes.</summary>
-    internal static async Task<WatchBatch> ReadAsync(WatchReader reader)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    internal static async ValueTask<WatchBatch> ReadAsync(WatchReader reader)
     {
-        WatchResponse response = await reader.ReadAsync().ConfigureAwait(false);
+        WatchResponse response = await reader.NextAsync().ConfigureAwait(false);
         if (response.Canceled)
         {
-            throw response.CompactRevision != 0 || EtcdErrors.KindOf(response.CancelReason) == EtcdErrorKind.Compacted
-                ? new EtcdCompactedException(response.CompactRevision)
-                : Refusal(response.CancelReason);
+            bool isCompacted =
+                response.CompactRevision != 0 || EtcdErrors.KindOf(response.CancelReason) == EtcdErrorKind.Compacted;
+            throw reader.Describe(
+                isCompacted ? new EtcdCompactedException(response.CompactRevision) : Refusal(response.CancelReason));
         }
 
         return MoveToBatch(response);

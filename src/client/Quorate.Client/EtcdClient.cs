@@ -96,6 +96,10 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
     internal EtcdBytes FullKey(EtcdBytes key) =>
         _namespace is null ? key : (byte[])[.. _namespace.Prefix.Span, .. key.Wire.Span];
 
+    /// <inheritdoc cref="ErrorDescriber.Describe"/>
+    internal EtcdException Describe(EtcdException error, Google.Protobuf.IMessage request, Endpoint? member,
+        TimeSpan? timeout = null) => Connection.Errors.Describe(error, request, _namespace, member, timeout);
+
     /// <summary>Returns an invoker that converts keys to and from the namespace.</summary>
     internal CallInvoker WithNamespace(CallInvoker calls) => NamespaceInterceptor.Apply(_namespace, calls);
 

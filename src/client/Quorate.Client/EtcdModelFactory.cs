@@ -10,4 +10,8 @@ public static class EtcdModelFactory
     /// <summary>Creates a view of a cache from pairs in any order.</summary>
     public static CacheView CacheView(IEnumerable<EtcdPair> pairs, long revision = 1) =>
         new(revision, Client.CacheView.Empty.Union(pairs));
+
+    /// <summary>Creates a view of a typed cache. It has only the values, and no pairs.</summary>
+    public static CacheView<T> CacheView<T>(IEnumerable<KeyValuePair<string, T>> values, long revision = 1) =>
+        Client.CacheView<T>.Of("", revision, values);
 }

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Quorate.Client.Watching;
 
 namespace Quorate.Client;
@@ -94,7 +95,8 @@ public class EtcdWatch : IAsyncEnumerable<WatchBatch>, IAsyncDisposable
         }
     }
 
-    private async Task<WatchBatch> ReadAsync(CancellationToken cancellation)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<WatchBatch> ReadAsync(CancellationToken cancellation)
     {
         try
         {

@@ -115,6 +115,11 @@ internal sealed class LockQueueEntry
                 throw EtcdErrors.SessionExpired;
             }
 
+            if (error is EtcdException failure)
+            {
+                session.Client.Connection.Errors.AddPurpose(failure, $"\"{queue.Name}\" was not acquired");
+            }
+
             throw;
         }
         finally

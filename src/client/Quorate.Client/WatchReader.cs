@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Quorate.Client.Connections;
 using Quorate.Client.Watching;
@@ -157,7 +158,11 @@ internal sealed class WatchReader : IDisposable
     /// <exception cref="EtcdException">
     /// A member refused the watch, or no member started it within <see cref="StartLimit"/>.
     /// </exception>
-    public async Task<WatchResponse> ReadAsync()
+    public Task<WatchResponse> ReadAsync() => NextAsync().AsTask();
+
+    /// <summary>Like <see cref="ReadAsync"/>, without an allocation, for a caller that awaits the result once.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<WatchResponse> NextAsync()
     {
         while (true)
         {
@@ -202,6 +207,10 @@ internal sealed class WatchReader : IDisposable
             await RecoverAsync(cause).ConfigureAwait(false);
         }
     }
+
+    /// <summary>Adds the key and the member to an error that ends the watch.</summary>
+    public EtcdException Describe(EtcdException error) =>
+        _client.Describe(error, _wanted, Endpoint, StartTimeLeft <= TimeSpan.Zero && error.IsTransient ? StartLimit : null);
 
     /// <summary>Asks the member to report its progress. A member that is still sending old changes may not answer.</summary>
     public Task RequestProgressAsync()
@@ -479,7 +488,7 @@ internal sealed class WatchReader : IDisposable
             Cluster.Log.WatchRefused(refusal.Message);
         }
 
-        Interrupt(refusal);
+        Interrupt(Describe(refusal));
         await PauseAsync(s_longestPauseInShortage).ConfigureAwait(false);
         return true;
     }
@@ -499,21 +508,21 @@ internal sealed class WatchReader : IDisposable
                     return;
                 }
 
-                throw refusal;
+                throw Describe(refusal);
             }
 
             if (StartTimeLeft is not null && _failures >= Cluster.Endpoints.Count - 1
                 && CallFailure.Explain(error, isRead: true) is { IsTransient: false } permanent)
             {
                 // No member accepts the connection, for example because of a certificate. Waiting would not change that.
-                throw permanent;
+                throw Describe(permanent);
             }
         }
 
         if (!MayReopen || StartTimeLeft <= TimeSpan.Zero)
         {
-            throw new EtcdException(StatusCode.Unavailable,
-                $"the watch {(_isStarted ? "was interrupted" : "could not be started")}: {failure}", cause);
+            throw Describe(new EtcdException(StatusCode.Unavailable,
+                $"the watch {(_isStarted ? "was interrupted" : "could not be started")}: {failure}", cause));
         }
 
         bool lacksMemory = cause is RpcException { Status.DebugException: OutOfMemoryException };
@@ -543,8 +552,8 @@ internal sealed class WatchReader : IDisposable
         _shortages = (_next, _failures + 1);
         if (_failures == MostShortages && _client.Options.FindResponseBudget is null)
         {
-            throw new EtcdException(StatusCode.ResourceExhausted,
-                $"the watch cannot continue at revision {_next}: {failure}", cause);
+            throw Describe(new EtcdException(StatusCode.ResourceExhausted,
+                $"the watch cannot continue at revision {_next}: {failure}", cause));
         }
     }
 

@@ -9,7 +9,7 @@ namespace Quorate.Extensions.Configuration;
 /// Reads the settings when the program starts, and then watches them. The watch survives outages of any length, and exceptions
 /// thrown by the callbacks that subscribe to changes.
 /// </summary>
-internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDisposable
+internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IClusterCopy, IDisposable
 {
     private const string Category = "Quorate.Extensions.Configuration";
 
@@ -24,6 +24,9 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
     /// <summary>The settings from the state file or from <see cref="Set"/>, which last until the cluster's next view.</summary>
     private readonly Dictionary<string, SettingsTable.Entry> _temporary = new(StringComparer.OrdinalIgnoreCase);
     private volatile SettingsTable _settings = SettingsTable.Empty;
+
+    /// <summary>The cache that the settings last came from; null if the cluster has not been read yet.</summary>
+    private volatile EtcdCache? _cache;
     private Task? _following;
     private volatile bool _isNotifying;
     private int _isDisposed;
@@ -41,6 +44,11 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
         _loop = new BackgroundLoop($"The reloading of the settings {source.Prefix}", logger, _client.Options.TimeProvider);
         _names = new SettingsParser(logger);
     }
+
+    public string Name => $"the configuration from {_source.Prefix}";
+
+    /// <summary>Settings that are not meant to be reloaded count as current once they have been read from the cluster.</summary>
+    public bool IsCurrent => _cache is { } cache && (cache.IsCurrent || !_source.ReloadOnChange);
 
     /// <summary>Blocks until the settings are known, because services that start next may need them.</summary>
     /// <exception cref="EtcdException">
@@ -99,6 +107,7 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
         {
             cache = await _client.OpenCacheAsync(KeyRange.Prefix(_prefix), _closing.Token).ConfigureAwait(false);
             Apply(cache.Current, isFirst: true);
+            _cache = cache;
         }
         catch (EtcdException error) when (error.IsTransient)
         {
@@ -108,7 +117,10 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
             }
             else if (!_source.Optional)
             {
-                throw new EtcdException(error.Code, $"the settings {_source.Prefix} cannot be read: {error.Message}", error);
+                throw new EtcdException(error.Code, error.Detail, error)
+                {
+                    Description = $"the settings {_source.Prefix} cannot be read: {error.Message}",
+                };
             }
         }
 
@@ -132,7 +144,9 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, IDispos
         {
             await foreach (CacheView view in cache.ViewsAsync(closing).ConfigureAwait(false))
             {
-                if (Apply(view, isFirst: false))
+                bool hasChanged = Apply(view, isFirst: false);
+                _cache = cache;
+                if (hasChanged)
                 {
                     _isNotifying = true;
                     _loop.Try("a subscriber to changes", OnReload);

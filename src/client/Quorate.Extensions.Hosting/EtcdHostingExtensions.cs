@@ -1,16 +1,20 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Quorate.Client;
 using Quorate.Client.DependencyInjection;
+using Quorate.Client.Json;
+using Quorate.Client.Telemetry;
 using Quorate.Extensions.Hosting;
 
 namespace Microsoft.Extensions.DependencyInjection;
 
 /// <summary>
-/// Registers clients from the configuration, services that run on one host at a time, and service registrations.
+/// Registers clients from the configuration, caches, services that run on one host at a time, and service registrations.
 /// </summary>
 public static class EtcdHostingExtensions
 {
@@ -29,6 +33,44 @@ public static class EtcdHostingExtensions
     /// </summary>
     public static IServiceCollection AddKeyedEtcdClient(this IServiceCollection services, string name) =>
         services.AddKeyedEtcdClient(name, provider => Read(provider, name, null));
+
+    /// <summary>
+    /// Registers an <see cref="EtcdCache{T}"/> of the JSON values under a prefix. The host reads them when it starts, before the
+    /// hosted services that are added later, and fails to start if it cannot. A value that does not parse is logged and left out.
+    /// </summary>
+    /// <exception cref="InvalidOperationException">There already is a cache of this type with the same service key.</exception>
+    public static IServiceCollection AddEtcdCache<T>(this IServiceCollection services, string prefix, JsonTypeInfo<T> type,
+        Action<EtcdCacheOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(prefix);
+        ArgumentNullException.ThrowIfNull(type);
+        var options = new EtcdCacheOptions();
+        configure?.Invoke(options);
+        if (services.Any(each => each.ServiceType == typeof(EtcdCache<T>) && Equals(each.ServiceKey, options.ServiceKey)))
+        {
+            throw new InvalidOperationException($"there already is a cache of {typeof(T).Name}; give this one a ServiceKey");
+        }
+
+        // The hosted service is registered apart from what users inject, so that a test can replace the latter.
+        object own = new();
+        HostedCache<T> Find(IServiceProvider provider) => provider.GetRequiredKeyedService<HostedCache<T>>(own);
+        return services
+            .AddKeyedSingleton(own, (provider, _) => new HostedCache<T>(Client(provider, options.Client), prefix, type,
+                options.Optional, new NonThrowingLogger(provider.GetRequiredService<ILogger<EtcdCache>>())))
+            .AddKeyedSingleton<EtcdCache<T>>(options.ServiceKey, (provider, _) => Find(provider))
+            .AddKeyedSingleton<IClusterCopy>(options.Client, (provider, _) => Find(provider))
+            .AddSingleton<IHostedService>(Find);
+    }
+
+    /// <inheritdoc cref="AddEtcdCache{T}(IServiceCollection, string, JsonTypeInfo{T}, Action{EtcdCacheOptions}?)"/>
+    [RequiresUnreferencedCode(EtcdJson.NeedsReflection), RequiresDynamicCode(EtcdJson.NeedsReflection)]
+    public static IServiceCollection AddEtcdCache<T>(this IServiceCollection services, string prefix,
+        Action<EtcdCacheOptions>? configure = null) => services.AddEtcdCache(prefix, EtcdJson.TypeOf<T>(null), configure);
+
+    /// <inheritdoc cref="AddEtcdCache{T}(IServiceCollection, string, JsonTypeInfo{T}, Action{EtcdCacheOptions}?)"/>
+    [RequiresUnreferencedCode(EtcdJson.NeedsReflection), RequiresDynamicCode(EtcdJson.NeedsReflection)]
+    public static IServiceCollection AddEtcdCache<T>(this IServiceCollection services, string prefix, JsonSerializerOptions json,
+        Action<EtcdCacheOptions>? configure = null) => services.AddEtcdCache(prefix, EtcdJson.TypeOf<T>(json), configure);
 
     /// <summary>
     /// Runs a hosted service on one host at a time. The service is created and started when this host wins the election, and

@@ -76,7 +76,7 @@ public sealed class FailoverTests
         await using FakeServer second = await FakeServer.StartAsync(other);
         await using EtcdClient client = Connect(first.Endpoint, second.Endpoint);
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => client.PutAsync("k", "v"));
-        Assert.StartsWith("the connection was lost, and the request may have been done: ", error.Message);
+        Assert.StartsWith("the connection was lost, and the request may have been done: ", error.Detail);
         Assert.Equal((StatusCode.Unavailable, true, true), (error.Code, error.IsTransient, error.MayHaveHappened));
         Assert.NotNull(error.InnerException);
         Assert.Equal((1, 0), (losing.Puts, other.Puts));
@@ -88,7 +88,7 @@ public sealed class FailoverTests
     {
         await using EtcdClient client = Connect("unix:/nowhere/at/all");
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => client.PutAsync("k", "v"));
-        Assert.StartsWith("no member can be reached: ", error.Message);
+        Assert.StartsWith("no member can be reached: ", error.Detail);
         Assert.Equal((true, false), (error.IsTransient, error.MayHaveHappened));
         Assert.IsType<System.Net.Sockets.SocketException>(error.GetBaseException());
     }
@@ -163,7 +163,7 @@ public sealed class FailoverTests
         await using FakeServer server = await FakeServer.StartAsync(keys);
         await using EtcdClient client = Connect(server.Endpoint);
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => client.PutAsync("k", "v"));
-        Assert.Equal((StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded"), (error.Code, error.Message));
+        Assert.Equal((StatusCode.ResourceExhausted, "etcdserver: mvcc: database space exceeded"), (error.Code, error.Detail));
         Assert.Equal(EtcdErrorKind.NoSpace, error.Kind);
         Assert.Equal((false, true), (error.IsTransient, error.MayHaveHappened));
         Assert.Equal(1, keys.Puts);

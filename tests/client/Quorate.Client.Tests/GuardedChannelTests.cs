@@ -69,7 +69,7 @@ public sealed class GuardedChannelTests
         EtcdException error =
             await Assert.ThrowsAsync<EtcdException>(() => isRead ? client.GetAsync("k") : client.PutAsync("k", ""));
 
-        Assert.Equal("the response of 2147483647 bytes does not fit into the client's free memory", error.Message);
+        Assert.Equal("the response of 2147483647 bytes does not fit into the client's free memory", error.Detail);
         Assert.Equal((StatusCode.ResourceExhausted, !isRead), (error.Code, error.MayHaveHappened));
     }
 
@@ -142,7 +142,7 @@ public sealed class GuardedChannelTests
         await stream.ReadExactlyAsync(read);
         await (endsFirst ? default : stream.DisposeAsync());
 
-        Assert.Throws<OperationCanceledException>(() => diverted.Resolve(new DivertedMessage(read[5..], isRented: false)));
+        Assert.Throws<OperationCanceledException>(() => diverted.Resolve(new DivertedMessage(read[5..])));
     }
 
     [Fact]

@@ -105,7 +105,7 @@ public sealed class HostNameTests
         _response = Task.FromException<IPAddress[]>(new SocketException((int)SocketError.HostNotFound, "no such host"));
         await using var client = new EtcdClient(Options("a.test"));
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => client.PutAsync("k", "v"));
-        Assert.Equal("no member can be reached: no such host", error.Message);
+        Assert.Equal("no member can be reached: no such host", error.Detail);
     }
 
     private static Relay At(TestMember member, IPAddress address, int port) =>

@@ -307,7 +307,7 @@ public sealed class MemberReplacementTests : IProgress<MemberChangeProgress>
             token => client.AddMemberAsync([ModelCluster.PeerUrl(NewHost)], false, TimeSpan.FromSeconds(seconds), token),
             Always(() => cluster[3].IsRunning = ++steps > 50)));
 
-        Assert.Equal(succeeds ? null : "etcdserver: unhealthy cluster", error?.Message);
+        Assert.Equal(succeeds ? null : "etcdserver: unhealthy cluster", (error as EtcdException)?.Detail);
         Assert.Equal(succeeds ? "add 9" : "", Changes(cluster));
     }
 

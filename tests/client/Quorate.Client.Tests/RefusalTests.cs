@@ -23,7 +23,7 @@ public sealed class RefusalTests
         await using FakeServer server = await FakeServer.StartAsync(new Keys(new Status(code, text)), new FakeLeases());
         await using var client = new EtcdClient(Patient.Options with { Endpoints = [server.Endpoint], CallTimeout = null });
         await using EtcdSession session = await client.OpenSessionAsync(TimeSpan.FromHours(1));
-        Assert.Equal(text, (await Assert.ThrowsAsync<EtcdException>(() => session.LockAsync("build"))).Message);
+        Assert.Equal(text, (await Assert.ThrowsAsync<EtcdException>(() => session.LockAsync("build"))).Detail);
         Assert.Empty(session.Lease.RetiredKeys);
     }
 

@@ -140,7 +140,7 @@ public sealed class SessionTests : MemberTests
         await Etcd.GrantRoleAsync("root", "root");
         await Etcd.EnableAuthAsync();
         EtcdException refused = await Assert.ThrowsAsync<EtcdException>(() => Etcd.PutAsync("k", "v"));
-        Assert.Equal("etcdserver: user name is empty", refused.Message);
+        Assert.Equal("etcdserver: user name is empty", refused.Detail);
         await using var root = new EtcdClient(Etcd.Options with { User = "root", Password = "secret" });
         await using var other = new EtcdClient(Etcd.Options with { User = "root", Password = "secret" });
         await root.PutAsync("k", "v");
@@ -148,7 +148,7 @@ public sealed class SessionTests : MemberTests
         await root.PutAsync("k", "w");
         await using var wrong = new EtcdClient(Etcd.Options with { User = "root", Password = "guessed" });
         refused = await Assert.ThrowsAsync<EtcdException>(() => wrong.PutAsync("k", "v"));
-        Assert.Equal("etcdserver: authentication failed, invalid user ID or password", refused.Message);
+        Assert.Equal("etcdserver: authentication failed, invalid user ID or password", refused.Detail);
     }
 
     /// <summary>Waits until exactly the given number of keys exist under the prefix.</summary>

@@ -23,7 +23,7 @@ public sealed class TlsErrorTests
         await using WebApplication server = await ServeAsync(ClientCertificateMode.NoCertificate);
         await using EtcdClient client = Patient.Client(server.Urls.Single());
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => client.PutAsync("k", "v"));
-        Assert.StartsWith("no member can be reached: ", error.Message);
+        Assert.StartsWith("no member can be reached: ", error.Detail);
         Assert.Contains("certificate", error.Message);
         Assert.DoesNotContain("inner exception", error.Message);
         Assert.Equal((false, false), (error.IsTransient, error.MayHaveHappened));
@@ -137,7 +137,7 @@ public sealed class TlsErrorTests
                 Tls = EtcdTls.FromFiles(skipsVerification: true),
             });
             EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => client.PutAsync("k", "v"));
-            Assert.Equal("the member refused the connection: remote error: tls: certificate required", error.Message);
+            Assert.Equal("the member refused the connection: remote error: tls: certificate required", error.Detail);
             Assert.Equal((false, false), (error.IsTransient, error.MayHaveHappened));
         }
         finally

@@ -37,7 +37,7 @@ public sealed class UserTests
         await client.DeleteUserAsync("ann");
         Assert.Equal(["bob"], await client.ListUsersAsync());
         Assert.Equal("etcdserver: user name not found",
-            (await Assert.ThrowsAsync<EtcdException>(() => client.DeleteUserAsync("ann"))).Message);
+            (await Assert.ThrowsAsync<EtcdException>(() => client.DeleteUserAsync("ann"))).Detail);
     }
 
     [Fact]

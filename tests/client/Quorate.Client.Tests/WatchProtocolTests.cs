@@ -205,7 +205,7 @@ public sealed class WatchProtocolTests : IAsyncLifetime
         }
 
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => AdvanceUntilAsync(reading));
-        Assert.StartsWith("the watch cannot continue at revision 7: the response of 2147483647 bytes", error.Message);
+        Assert.StartsWith("the watch cannot continue at revision 7: the response of 2147483647 bytes", error.Detail);
         Assert.False(error.IsTransient);
     }
 

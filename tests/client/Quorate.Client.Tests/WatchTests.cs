@@ -57,7 +57,7 @@ public sealed class WatchTests
         await client.CompactAsync(last);
         EtcdCompactedException error = await Assert.ThrowsAsync<EtcdCompactedException>(() =>
             FirstAsync(client, new WatchOptions { StartRevision = 1 }));
-        Assert.Equal((EtcdErrors.Compacted.Message, last), (error.Message, error.CompactRevision));
+        Assert.Equal((EtcdErrors.Compacted.Message, last), (error.Detail, error.CompactRevision));
         await Assert.ThrowsAsync<EtcdCompactedException>(() => client.RangeAsync("k", new RangeOptions { Revision = 1 }));
     }
 
@@ -92,7 +92,7 @@ public sealed class WatchTests
         root.Connection.Token = "made.up";
         Assert.True(await root.SaveSnapshotAsync(Stream.Null) > 0);
         EtcdException refused = await Assert.ThrowsAsync<EtcdException>(() => FirstAsync(client, new WatchOptions()));
-        Assert.Equal((StatusCode.InvalidArgument, "etcdserver: user name is empty"), (refused.Code, refused.Message));
+        Assert.Equal((StatusCode.InvalidArgument, "etcdserver: user name is empty"), (refused.Code, refused.Detail));
     }
 
     /// <summary>
@@ -167,7 +167,7 @@ public sealed class WatchTests
         await using FakeServer server = await FakeServer.StartAsync(script);
         await using EtcdClient client = Patient.Client(server.Endpoint);
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => FirstAsync(client, new WatchOptions()));
-        Assert.Equal("etcdserver: permission denied", error.Message);
+        Assert.Equal("etcdserver: permission denied", error.Detail);
         Assert.Single(script.Starts);
     }
 
@@ -181,7 +181,7 @@ public sealed class WatchTests
             CallTimeout = TimeSpan.FromMilliseconds(300),
         });
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => FirstAsync(client, new WatchOptions()));
-        Assert.StartsWith("the watch could not be started: ", error.Message);
+        Assert.StartsWith("the watch could not be started: ", error.Detail);
         Assert.True(error.IsTransient);
         await Assert.ThrowsAsync<EtcdException>(() => client.StartWatchAsync("k"));
     }

@@ -35,6 +35,8 @@ internal class ClusterConnection : IAsyncDisposable
     /// </summary>
     private static readonly TimeSpan s_searchPause = TimeSpan.FromMilliseconds(250);
 
+    private static readonly TimeSpan s_timerSlack = TimeSpan.FromMilliseconds(100);
+
     /// <summary>The time limit for logins and for refreshing the member list, if the options have no call timeout.</summary>
     private static readonly TimeSpan s_ownCallTimeout = TimeSpan.FromSeconds(5);
 
@@ -53,6 +55,7 @@ internal class ClusterConnection : IAsyncDisposable
         Options = options = EffectiveOptions.Of(options);
         Log = new ClientLog(new NonThrowingLogger(options.LoggerFactory.CreateLogger(ClientTelemetry.Name)));
         Endpoints = new EndpointPool(options, Log);
+        Errors = new ErrorDescriber(options, Endpoints);
         TokenStalls = new TokenStallCheck(this, _closing.Token);
         _token = options.Token;
         if (options.MemberRefresh is { } interval)
@@ -69,6 +72,8 @@ internal class ClusterConnection : IAsyncDisposable
     public ClientLog Log { get; }
 
     public EndpointPool Endpoints { get; }
+
+    public ErrorDescriber Errors { get; }
 
     public TokenStallCheck TokenStalls { get; }
 
@@ -412,19 +417,38 @@ internal class ClusterConnection : IAsyncDisposable
             {
                 endpoint?.CheckIfQuiet();
                 cancellation.ThrowIfCancellationRequested();
-                if (endpoint is null && ClientTelemetry.IsObserved)
-                {
-                    await UnsentCallRecorder.RecordAsync(Endpoints.FirstUri, error, request, call).ConfigureAwait(false);
-                }
-
-                throw deadline.HasPassed
-                    ? new EtcdException(StatusCode.DeadlineExceeded, DeadlineText, error)
-                    {
-                        MayHaveHappened = !isRead && !CallFailure.FoundNoConnection(error),
-                    }
-                    : CallFailure.Explain(error, isRead, AsSent(request, keys));
+                throw await ExplainAsync(error, request, call, isRead, deadline, keys, endpoint).ConfigureAwait(false);
             }
         }
+    }
+
+    /// <summary>Returns the exception for a call whose last attempt has failed.</summary>
+    private async Task<EtcdException> ExplainAsync<TRequest, TAnswer>(RpcException error, TRequest request,
+        Func<CallInvoker, CallOptions, TRequest, AsyncUnaryCall<TAnswer>> call, bool isRead, Deadline deadline,
+        KeyNamespace? keys, Endpoint? endpoint)
+    {
+        if (endpoint is null && ClientTelemetry.IsObserved)
+        {
+            await UnsentCallRecorder.RecordAsync(Endpoints.FirstUri, error, request, call).ConfigureAwait(false);
+        }
+
+        bool isLate = deadline.HasPassed;
+        EtcdException failure = isLate
+            ? new EtcdException(StatusCode.DeadlineExceeded, DeadlineText, error)
+            {
+                MayHaveHappened = !isRead && !CallFailure.FoundNoConnection(error),
+            }
+            : CallFailure.Explain(error, isRead, AsSent(request, keys));
+        if (Options.KeepsEtcdTexts)
+        {
+            return failure;
+        }
+
+        // gRPC's timer, and the member's, can end the call a moment before this deadline.
+        isLate |= error.StatusCode == StatusCode.DeadlineExceeded && deadline.Left < s_timerSlack;
+        IMessage? message = request as IMessage
+            ?? await UnsentCallRecorder.FindRequestAsync(error, request, call).ConfigureAwait(false) as IMessage;
+        return Errors.Describe(failure, message, keys, endpoint, isLate ? deadline.Limit : null);
     }
 
     /// <summary>

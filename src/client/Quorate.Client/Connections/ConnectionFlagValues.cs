@@ -96,6 +96,8 @@ internal sealed record ConnectionFlagValues
             MaxSendBytes = ToLimit(MaxSendBytes),
             MaxReceiveBytes = ToLimit(MaxReceiveBytes),
             Proxies = Proxies,
+            KeepsEtcdTexts = true,
+            FreesBuffers = true,
         };
     }
 

@@ -38,6 +38,14 @@ internal static partial class ConnectionString
             ["maxSendBytes"] = (settings, value) => settings.MaxSendBytes = Size(value),
         };
 
+    /// <summary>The names that other libraries have for some settings.</summary>
+    private static readonly Dictionary<string, string> s_aliases = new(StringComparer.OrdinalIgnoreCase)
+    {
+        ["host"] = "endpoints",
+        ["endpoint"] = "endpoints",
+        ["username"] = "user",
+    };
+
     /// <summary>Matches the name of a setting with its equals sign. No endpoint begins like that.</summary>
     [GeneratedRegex(@"^[A-Za-z](?>[A-Za-z0-9_ -]*)\s*=")]
     private static partial Regex Name();
@@ -52,7 +60,7 @@ internal static partial class ConnectionString
 
     /// <summary>Whether the text has several endpoints, settings or quotes, so that it is not just one endpoint.</summary>
     public static bool IsMore(string text) => text.AsSpan().ContainsAny(',', ';') || text is ['"' or '\'', ..]
-        || StraySetting().IsMatch(text) || (text.Split('=', 2) is [var name, _] && s_settings.ContainsKey(name.Trim()));
+        || StraySetting().IsMatch(text) || (text.Split('=', 2) is [var name, _] && IsKnown(name.Trim()));
 
     /// <exception cref="ArgumentException">
     /// A setting is unknown or malformed. The message has its name, but not its value, which may be secret.
@@ -90,13 +98,15 @@ internal static partial class ConnectionString
     {
         try
         {
-            s_settings[name](settings, value);
+            s_settings[s_aliases.GetValueOrDefault(name, name)](settings, value);
         }
         catch (FormatException error)
         {
             throw new ArgumentException($"the setting \"{name}\" of {source} must be {error.Message}", error);
         }
     }
+
+    private static bool IsKnown(string name) => s_settings.ContainsKey(name) || s_aliases.ContainsKey(name);
 
     /// <summary>Refuses a setting among the endpoints, because errors and logs show those, and it may be the password.</summary>
     private static string[] Endpoints(string text) => StraySetting().IsMatch(text)
@@ -112,7 +122,7 @@ internal static partial class ConnectionString
         }
 
         string name = found[..^1].TrimEnd();
-        return s_settings.ContainsKey(name) ? name : throw new ArgumentException(
+        return IsKnown(name) ? name : throw new ArgumentException(
             $"a connection string has no setting \"{name}\"; there are {string.Join(", ", s_settings.Keys)}");
     }
 

@@ -9,6 +9,8 @@ internal readonly struct Deadline(EtcdClientOptions options, TimeSpan? limit)
 {
     private readonly long _start = options.NetworkTime.GetTimestamp();
 
+    public TimeSpan? Limit => limit;
+
     /// <summary>The remaining time; null without a limit.</summary>
     public TimeSpan? Left => limit - options.NetworkTime.GetElapsedTime(_start);
 

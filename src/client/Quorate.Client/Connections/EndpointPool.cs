@@ -38,6 +38,8 @@ internal sealed class EndpointPool : IDisposable
 
     public int Count => _endpoints.Length;
 
+    public IReadOnlyList<Endpoint> All => _endpoints;
+
     public IReadOnlyList<string> Names => _names;
 
     public Uri FirstUri => _endpoints[0].Address.Uri;

@@ -13,7 +13,7 @@ internal static class ErrorTable
 
     public static bool Is(this RpcException error, ErrorTraits traits) => Of(error).HasFlag(traits);
 
-    public static bool Is(this EtcdException error, ErrorTraits traits) => Of(error.Code, error.Message).HasFlag(traits);
+    public static bool Is(this EtcdException error, ErrorTraits traits) => Of(error.Code, error.Detail).HasFlag(traits);
 
     /// <summary>Tests an error of which only the text is known.</summary>
     public static bool Is(string error, ErrorTraits traits) => Of(StatusCode.Unknown, error).HasFlag(traits);

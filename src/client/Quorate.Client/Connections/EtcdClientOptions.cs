@@ -161,6 +161,18 @@ public sealed record EtcdClientOptions
     /// </summary>
     internal bool ForwardsTokens { get; init; }
 
+    /// <summary>
+    /// Whether the message of an error is only etcd's text, without the operation and the member. Quorate's own programs need
+    /// that, because they print the text or pass it on, and scripts and Go's clients match it exactly.
+    /// </summary>
+    internal bool KeepsEtcdTexts { get; init; }
+
+    /// <summary>
+    /// Whether the garbage collector may free the buffers of large responses as soon as they are parsed. Quorate's own programs
+    /// need that, because they plan their heaps. Otherwise the runtime's pool keeps them for a while, which allocates less.
+    /// </summary>
+    internal bool FreesBuffers { get; init; }
+
     /// <summary>Replaces the network; null for gRPC over sockets.</summary>
     internal ICallTransport? Transport { get; init; }
 

@@ -219,7 +219,7 @@ internal sealed class MemberConnection
 
         return new GuardedChannel(_address.Uri,
             new DuplexRetryGuard(new ResponseActivityMonitor(_options.WrapHandler?.Invoke(handler) ?? handler)),
-            _options.MaxReceiveBytes, _options.MaxSendBytes, _options.FindResponseBudget);
+            _options.MaxReceiveBytes, _options.MaxSendBytes, _options.FindResponseBudget, _options.FreesBuffers);
     }
 
     /// <summary>

@@ -10,7 +10,7 @@ namespace Quorate.Client.Json;
 /// Reads and writes values as JSON. These extension methods call the client's virtual methods, so a test that mocks the client
 /// sets up those instead.
 /// </summary>
-public static class EtcdJson
+public static partial class EtcdJson
 {
     /// <summary>Converts a value to JSON in UTF-8, for any method that takes a value.</summary>
     public static EtcdBytes Serialize<T>(T value, JsonTypeInfo<T> type) => JsonSerializer.SerializeToUtf8Bytes(value, type);

@@ -21,6 +21,8 @@ public readonly struct EtcdBytes : IEquatable<EtcdBytes>, IComparable<EtcdBytes>
 
     public static implicit operator EtcdBytes(ReadOnlyMemory<byte> bytes) => FromMemory(bytes);
 
+    public static implicit operator EtcdBytes(ReadOnlySpan<byte> bytes) => new(ByteString.CopyFrom(bytes));
+
     public static bool operator ==(EtcdBytes left, EtcdBytes right) => left.Equals(right);
 
     public static bool operator !=(EtcdBytes left, EtcdBytes right) => !left.Equals(right);

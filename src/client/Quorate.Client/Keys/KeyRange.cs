@@ -28,6 +28,10 @@ public readonly record struct KeyRange
 
     public static implicit operator KeyRange(EtcdBytes key) => Single(key);
 
+    public static implicit operator KeyRange(ReadOnlyMemory<byte> key) => Single(key);
+
+    public static implicit operator KeyRange(ReadOnlySpan<byte> key) => Single(key);
+
     /// <summary>One key.</summary>
     public static KeyRange Single(EtcdBytes key) => new(key.Wire, ByteString.Empty);
 

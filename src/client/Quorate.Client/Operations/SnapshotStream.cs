@@ -5,7 +5,9 @@ using Quorate.Protocol;
 namespace Quorate.Client.Operations;
 
 /// <summary>A snapshot that a member is sending. It can be read once, from the beginning to the end.</summary>
-internal sealed class SnapshotStream(AsyncServerStreamingCall<SnapshotResponse> call) : Stream
+/// <param name="describe">Adds the operation and the member to an error.</param>
+internal sealed class SnapshotStream(AsyncServerStreamingCall<SnapshotResponse> call, Func<EtcdException, EtcdException> describe)
+    : Stream
 {
     private ReadOnlyMemory<byte> _part;
     private ulong _remaining;
@@ -34,7 +36,7 @@ internal sealed class SnapshotStream(AsyncServerStreamingCall<SnapshotResponse> 
                 if (!await call.ResponseStream.MoveNext(cancellationToken).ConfigureAwait(false))
                 {
                     return _remaining == 0 ? 0
-                        : throw new EtcdException(StatusCode.DataLoss, $"the snapshot ended {_remaining} bytes early");
+                        : throw describe(new EtcdException(StatusCode.DataLoss, $"the snapshot ended {_remaining} bytes early"));
                 }
 
                 (_part, _remaining) = (call.ResponseStream.Current.Blob.Memory, call.ResponseStream.Current.RemainingBytes);
@@ -43,7 +45,7 @@ internal sealed class SnapshotStream(AsyncServerStreamingCall<SnapshotResponse> 
         catch (RpcException error)
         {
             cancellationToken.ThrowIfCancellationRequested();
-            throw CallFailure.Explain(error, isRead: true);
+            throw describe(CallFailure.Explain(error, isRead: true));
         }
 
         int count = Math.Min(buffer.Length, _part.Length);

@@ -17,6 +17,9 @@ internal sealed class DivertedMessages
     private readonly ConcurrentDictionary<long, DivertedMessage> _waiting = [];
     private long _lastTicket;
 
+    /// <inheritdoc cref="EtcdClientOptions.FreesBuffers"/>
+    public bool FreesBuffers { get; init; } = true;
+
     /// <summary>Keeps a message, writes its placeholder, and returns its ticket, which is never 0.</summary>
     public long Add(DivertedMessage message, Span<byte> placeholder)
     {

@@ -19,10 +19,11 @@ internal sealed class GuardedChannel : IDisposable
 
     /// <param name="handler">Sends the requests. It is disposed with the channel.</param>
     /// <param name="findBudget">Returns the budget for the call that the current asynchronous flow starts, if it has one.</param>
+    /// <param name="freesBuffers">See <see cref="EtcdClientOptions.FreesBuffers"/>.</param>
     public GuardedChannel(Uri address, HttpMessageHandler handler, int? maxReceiveBytes, int? maxSendBytes = null,
-        Func<IResponseBudget?>? findBudget = null)
+        Func<IResponseBudget?>? findBudget = null, bool freesBuffers = true)
     {
-        var diverted = new DivertedMessages();
+        var diverted = new DivertedMessages { FreesBuffers = freesBuffers };
         _channel = GrpcChannel.ForAddress(address, new GrpcChannelOptions
         {
             HttpHandler = new DivertingHandler(handler, diverted, maxReceiveBytes ?? int.MaxValue, findBudget),

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.IO.Compression;
 using System.Net.Http.Headers;
+using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Quorate.Protocol.Transport;
 
@@ -16,6 +17,9 @@ internal sealed class MessageDivertingStream(Stream body, HttpResponseHeaders he
 {
     /// <summary>The size of the buffer with which gRPC's reader begins each message, in bytes.</summary>
     public const int ReaderBuffer = 4096;
+
+    /// <summary>The text with which gRPC itself refuses a message above the limit.</summary>
+    public const string ExceedsLimitText = "Received message exceeds the maximum configured message size.";
 
     /// <summary>The size of the prefix before each message in bytes: a compression flag and the length.</summary>
     private const int PrefixLength = 5;
@@ -58,8 +62,7 @@ internal sealed class MessageDivertingStream(Stream body, HttpResponseHeaders he
         base.Dispose(disposing);
     }
 
-    private static RpcException ExceedsLimit() =>
-        new(new Status(StatusCode.ResourceExhausted, "Received message exceeds the maximum configured message size."));
+    private static RpcException ExceedsLimit() => new(new Status(StatusCode.ResourceExhausted, ExceedsLimitText));
 
     private int CopyUnread(Memory<byte> buffer)
     {
@@ -69,6 +72,7 @@ internal sealed class MessageDivertingStream(Stream body, HttpResponseHeaders he
         return count;
     }
 
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<int> PassAsync(Memory<byte> buffer, CancellationToken cancellation)
     {
         int count = await body.ReadAsync(buffer[..(int)Math.Min(buffer.Length, _left)], cancellation).ConfigureAwait(false);
@@ -76,6 +80,7 @@ internal sealed class MessageDivertingStream(Stream body, HttpResponseHeaders he
         return count;
     }
 
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<int> BeginMessageAsync(Memory<byte> buffer, CancellationToken cancellation)
     {
         int length = 0;
@@ -127,10 +132,10 @@ internal sealed class MessageDivertingStream(Stream body, HttpResponseHeaders he
         if (budget is not null && !isCompressed
             && await budget.TryReceiveAsync(body, size, cancellation).ConfigureAwait(false) is { } counted)
         {
-            return new DivertedMessage(counted, isRented: false);
+            return new DivertedMessage(counted);
         }
 
-        var message = DivertedMessage.Allocate(size);
+        var message = DivertedMessage.Allocate(size, freesBuffer: diverted.FreesBuffers);
         await body.ReadExactlyAsync(message.Bytes, cancellation).ConfigureAwait(false);
         return isCompressed ? Decompress(message) : message;
     }
@@ -154,6 +159,6 @@ internal sealed class MessageDivertingStream(Stream body, HttpResponseHeaders he
         }
 
         message.Release();
-        return new DivertedMessage(new(output.GetBuffer(), 0, (int)output.Length), isRented: false);
+        return new DivertedMessage(new(output.GetBuffer(), 0, (int)output.Length));
     }
 }

@@ -39,6 +39,11 @@ internal sealed class ServerSideWatch(SharedWatchStream stream, WatchSubscriptio
     /// </summary>
     public long Number { get; set; }
 
+    /// <summary>Whether a response is one whole change, and so can be delivered without <see cref="Batch"/>.</summary>
+    /// <param name="from">The revision before which events are dropped.</param>
+    public bool IsOneChange(WatchResponse response, long from) =>
+        _batch is null && response is { Fragment: false, Events: [var change] } && change.Kv.ModRevision >= from;
+
     /// <summary>
     /// Regroups the events of responses into batches of about 64 KiB, so that a reader holds little at a time: it joins
     /// fragments, and splits large responses with old events. A fragment can end within a revision (spec 02 §7.3). A batch never
@@ -47,8 +52,14 @@ internal sealed class ServerSideWatch(SharedWatchStream stream, WatchSubscriptio
     /// <param name="from">The revision before which events are dropped.</param>
     public IEnumerable<WatchResponse> Batch(WatchResponse response, long from)
     {
-        foreach (Event change in response.Events.Where(change => change.Kv.ModRevision >= from))
+        for (int index = 0; index < response.Events.Count; index++)
         {
+            Event change = response.Events[index];
+            if (change.Kv.ModRevision < from)
+            {
+                continue;
+            }
+
             if (_batchBytes >= BatchBytes && change.Kv.ModRevision != _batch!.Events[^1].Kv.ModRevision)
             {
                 yield return _batch;

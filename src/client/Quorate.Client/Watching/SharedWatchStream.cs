@@ -176,6 +176,7 @@ internal sealed class SharedWatchStream
             while (await _call.ResponseStream.MoveNext(CancellationToken.None).ConfigureAwait(false))
             {
                 WatchResponse response = _call.ResponseStream.Current;
+                bool hasMany = response.Events.Count > 1;
                 lock (_streams.Lock)
                 {
                     Receive(response);
@@ -183,7 +184,11 @@ internal sealed class SharedWatchStream
                 }
 
                 // The call keeps its last message until the next one, and with it the events that were read or dropped.
-                response.Events.Clear();
+                // A message with one event may belong to a reader by now (ServerSideWatch.IsOneChange).
+                if (hasMany)
+                {
+                    response.Events.Clear();
+                }
             }
         }
         catch (Exception error)

@@ -334,10 +334,16 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     {
         _messages++;
         bool isBacklog = UnreadBytes > 0, isSlow = Backlog > streams.Memory.MaxBacklog;
-        foreach (WatchResponse batch in watch.Batch(response, from: _next.AtMove))
+        if (watch.IsOneChange(response, from: _next.AtMove))
         {
-            (_next.Now, _hasEvents) = (batch.Events[^1].Kv.ModRevision + 1, true);
-            Deliver(batch, isBacklog);
+            DeliverBatch(response, isBacklog);
+        }
+        else
+        {
+            foreach (WatchResponse batch in watch.Batch(response, from: _next.AtMove))
+            {
+                DeliverBatch(batch, isBacklog);
+            }
         }
 
         // A slow reader's watch leaves its stream, and is reopened when the reader has taken everything. Watches of caches and
@@ -346,6 +352,13 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
         {
             Lose(watch, nextGroup: CatchingUp);
         }
+    }
+
+    private void DeliverBatch(WatchResponse batch, bool isBacklog)
+    {
+        _next.Now = batch.Events[^1].Kv.ModRevision + 1;
+        _hasEvents = true;
+        Deliver(batch, isBacklog);
     }
 
     /// <summary>

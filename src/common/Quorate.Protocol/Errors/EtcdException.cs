@@ -14,8 +14,16 @@ public class EtcdException(StatusCode code, string message, Exception? innerExce
 
     public StatusCode Code => code;
 
+    /// <summary>
+    /// The member's own text, such as "etcdserver: permission denied", or the reason why there was no answer. In the errors of a
+    /// client, <see cref="Message"/> also names the operation and the member.
+    /// </summary>
+    public string Detail => base.Message;
+
+    public override string Message => Description ?? Detail;
+
     /// <summary>Which of etcd's errors this is. Many of them share a <see cref="Code"/>.</summary>
-    public EtcdErrorKind Kind => EtcdErrors.KindOf(Message);
+    public EtcdErrorKind Kind => EtcdErrors.KindOf(Detail);
 
     /// <summary>
     /// Whether the cause is temporary, for example because no member is reachable, there is no leader, or the time limit was
@@ -37,6 +45,9 @@ public class EtcdException(StatusCode code, string message, Exception? innerExce
 
     /// <summary>The gRPC trailer in which a member sends <see cref="Advice"/>, as UTF-8.</summary>
     public const string AdviceTrailer = "quorate-advice-bin";
+
+    /// <summary>The <see cref="Detail"/> with its circumstances; null if they are not known, or not wanted.</summary>
+    internal string? Description { get; set; }
 
     /// <summary>Returns the trailers that carry advice to the client.</summary>
     internal static Grpc.Core.Metadata TrailersOf(string? advice) =>

@@ -1,0 +1,139 @@
+using Grpc.Core;
+using Grpc.Core.Interceptors;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Quorate.Client.DependencyInjection;
+
+namespace Quorate.Extensions.Tests;
+
+/// <summary>Tests typed caches in a .NET generic host, and what the health check says about stale state.</summary>
+public sealed class TypedCacheTests
+{
+    [Fact]
+    public async Task A_cache_follows_its_prefix_from_the_start_of_the_host_to_its_stop_and_reports_bad_values()
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        await etcd.Client.PutAsync("shops/a", """{ "name": "Corner" }""");
+        await etcd.Client.PutAsync("shops/bad", "{");
+        await etcd.Client.PutAsync("shops/null", "null");
+        var logs = new RecordingLogs();
+        HostApplicationBuilder builder = Builder(etcd);
+        builder.Services.AddSingleton<ILoggerFactory>(logs).AddEtcdClient("etcd").AddEtcdCache<Shop>("shops/");
+        using IHost host = builder.Build();
+        var shops = host.Services.GetRequiredService<EtcdCache<Shop>>();
+        Assert.Throws<InvalidOperationException>(() => shops.Current);
+
+        await host.StartAsync();
+        await using IAsyncEnumerator<CacheView<Shop>> views = shops.ViewsAsync().GetAsyncEnumerator();
+        Assert.True(await views.MoveNextAsync());
+        CacheView<Shop> first = views.Current;
+        Assert.Equal(new("a", new Shop("Corner")), Assert.Single(first));
+        Assert.Equal(["bad", "null"], first.Errors.Keys);
+        Assert.Single(logs.Lines, line => line.StartsWith("Error: The cache leaves out shops/bad", StringComparison.Ordinal));
+
+        long mended = await etcd.Client.PutAsync("shops/bad", """{ "Name": "Mended" }""");
+        Assert.Equal("Mended", (await shops.AtLeastAsync(mended))["bad"].Name);
+        Assert.True(await views.MoveNextAsync());
+        Assert.Equal(["bad"], views.Current.KeysChangedSince(first));
+        Assert.Equal(mended, views.Current.GetPair("bad")!.ModRevision);
+        Assert.Same(first["a"], views.Current["a"]);
+
+        await host.StopAsync();
+        Assert.False(await views.MoveNextAsync());
+        Assert.Equal((false, 2), (shops.IsCurrent, shops.Current.Count));
+    }
+
+    [Fact]
+    public async Task Caches_of_one_type_need_service_keys_and_can_use_a_keyed_client()
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        await etcd.Client.PutAsync("a/k", "1");
+        await etcd.Client.PutAsync("b/k", "2");
+        HostApplicationBuilder builder = Builder(etcd);
+        builder.Services.AddKeyedEtcdClient("etcd").AddEtcdCache<int>("a/", options => options.Client = "etcd");
+        Assert.Throws<InvalidOperationException>(() => builder.Services.AddEtcdCache<int>("b/"));
+        builder.Services.AddEtcdCache<int>("b/", options => (options.Client, options.ServiceKey) = ("etcd", "b"));
+        using IHost host = builder.Build();
+
+        await host.StartAsync();
+
+        Assert.Equal(1, host.Services.GetRequiredService<EtcdCache<int>>().Current["k"]);
+        Assert.Equal(2, host.Services.GetRequiredKeyedService<EtcdCache<int>>("b").Current["k"]);
+    }
+
+    [Fact]
+    public async Task Only_an_optional_cache_lets_the_host_start_during_an_outage()
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        await etcd.Client.PutAsync("a/k", "1");
+        await etcd.StopAsync(0);
+        using IHost strict = Build(isOptional: false), lenient = Build(isOptional: true);
+
+        await Assert.ThrowsAsync<EtcdException>(() => strict.StartAsync());
+        await lenient.StartAsync();
+        var cache = lenient.Services.GetRequiredService<EtcdCache<int>>();
+        Assert.Equal((false, 0), (cache.IsCurrent, cache.Current.Count));
+
+        await etcd.StartAsync(0);
+        Assert.Equal(1, (await cache.ViewsAsync().FirstAsync())["k"]);
+
+        IHost Build(bool isOptional)
+        {
+            HostApplicationBuilder builder = Builder(etcd);
+            builder.Services.AddEtcdClient("etcd").AddEtcdCache<int>("a/", options => options.Optional = isOptional);
+            return builder.Build();
+        }
+    }
+
+    [Fact]
+    public async Task The_health_check_names_a_cache_and_settings_that_are_stale_although_the_cluster_answers()
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        var watches = new WatchBlocker { IsBlocking = true };
+        EtcdClientOptions options = Patient.Options with { Endpoints = etcd.Endpoints, Interceptors = [watches] };
+        HostApplicationBuilder builder = Builder(etcd);
+        builder.Configuration.AddEtcd("settings/", options with { LoggerFactory = new RecordingLogs() });
+        builder.Services.AddEtcdClient(options).AddEtcdCache<int>("a/").AddHealthChecks().AddEtcd();
+        using IHost host = builder.Build();
+        await host.StartAsync();
+        async Task<HealthReportEntry> CheckAsync() =>
+            (await host.Services.GetRequiredService<HealthCheckService>().CheckHealthAsync()).Entries.Single().Value;
+
+        await Eventually.HoldsAsync(async () => await CheckAsync() is
+        {
+            Status: HealthStatus.Degraded,
+            Description: "the cache of a/ is not current; the configuration from settings/ is not current",
+        });
+        watches.IsBlocking = false;
+        await Eventually.HoldsAsync(async () => (await CheckAsync()).Status == HealthStatus.Healthy);
+    }
+
+    private static HostApplicationBuilder Builder(EtcdTestCluster etcd)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Configuration["ConnectionStrings:etcd"] = $"{etcd.Endpoints[0]};callTimeout=1m;connectTimeout=1m";
+        return builder;
+    }
+
+    private sealed record Shop(string Name);
+
+    private sealed class WatchBlocker : Interceptor
+    {
+        public bool IsBlocking { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
+        public override AsyncDuplexStreamingCall<TRequest, TResponse> AsyncDuplexStreamingCall<TRequest, TResponse>(
+            ClientInterceptorContext<TRequest, TResponse> context,
+            AsyncDuplexStreamingCallContinuation<TRequest, TResponse> continuation)
+        {
+            if (IsBlocking)
+            {
+                throw new RpcException(new Status(StatusCode.Unavailable, "blocked"));
+            }
+
+            return continuation(context);
+        }
+    }
+}
