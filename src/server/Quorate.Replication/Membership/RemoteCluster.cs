@@ -56,6 +56,10 @@ internal sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMembe
     /// <summary>Whether the reporting member belongs to a cluster with this id and lineage, as far as one can tell.</summary>
     internal bool IsOf(ulong clusterId, Lineage? lineage) => ClusterId == clusterId && !Lineage.Differ(Lineage, lineage);
 
+    /// <summary>Whether this is the cluster with that id, but lists only members other than the given one.</summary>
+    internal bool HasDropped(ulong clusterId, ulong member) =>
+        ClusterId == clusterId && Members.Count > 0 && Members.All(each => each.Id != member);
+
     /// <summary>
     /// Whether the response comes from some other member than the one with this id, as when that other member has taken over its
     /// address. A member reports its contacts with all members except itself, so a contact with this id proves it. Go etcd

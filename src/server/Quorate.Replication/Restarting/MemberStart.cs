@@ -123,7 +123,7 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
         if (mayForce && facts is { IsFlagSpent: true, IsAlone: false })
         {
             facts = facts with { IsPeerRunning = await IsPeerRunningAsync(stored, cancellation).ConfigureAwait(false) };
-            if (facts.IsPeerRunning)
+            if (facts.IsPeerRunning && await HasPeerGoneOnAsync(stored, cancellation).ConfigureAwait(false))
             {
                 options.Record.RecordPeerWentOn();
             }
@@ -208,11 +208,26 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
     /// </summary>
     private async Task<bool> IsPeerRunningAsync(StoredState stored, CancellationToken cancellation)
     {
-        IEnumerable<string> urls = stored.Recovery.UrlsOfPeers.Except(_settings.PeerUrls);
-        bool[] listens =
-            await Task.WhenAll(urls.Select(url => transport.IsListeningAsync(url, cancellation))).ConfigureAwait(false);
+        bool[] listens = await Task.WhenAll(UrlsOfPeers(stored).Select(url => transport.IsListeningAsync(url, cancellation)))
+            .ConfigureAwait(false);
         return listens.Contains(true);
     }
+
+    /// <summary>
+    /// Whether a peer answers that it runs without this member: it has dropped it, or was recovered or restored since. A peer
+    /// that hangs, or still waits for this member, has acknowledged nothing alone, and must not block a failover after its death.
+    /// </summary>
+    private async Task<bool> HasPeerGoneOnAsync(StoredState stored, CancellationToken cancellation)
+    {
+        ulong clusterId = stored.Applied.ClusterId;
+        bool Proves(RemoteCluster told) => told.HasDropped(clusterId, stored.Id)
+            || (told.Lineage is { IsRebuilt: true } && !told.IsOf(clusterId, stored.Lineage));
+
+        return await transport.AskAsync([.. UrlsOfPeers(stored)], cancellation, accepts: Proves).ConfigureAwait(false)
+            is not null;
+    }
+
+    private IEnumerable<string> UrlsOfPeers(StoredState stored) => stored.Recovery.UrlsOfPeers.Except(_settings.PeerUrls);
 
     /// <summary>Returns the decision, or throws it if it is a refusal.</summary>
     private StartKind Decide(StartFacts facts, StoredState? stored)

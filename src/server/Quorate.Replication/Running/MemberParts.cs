@@ -69,6 +69,7 @@ internal sealed class MemberParts
         Leases = new LeaseRequests(local, stores.Leases, checkpoints, Reads);
         Maintenance = new SnapshotAndDefragRequests(local, stores.Backend, applier, committer);
         PeerPoller = new PeerPoller(local, LostDataCheck, lineage => applier.Call(() => start.Lineage.Learn(lineage)));
+        DroppedVoters = new DroppedVoterCheck(local, start.DroppedVoterUrls);
         DivergenceCheck = new DivergenceCheck(local, stores, Reads);
         DivergenceCheck.Recall();
 
@@ -128,6 +129,8 @@ internal sealed class MemberParts
 
     public PeerPoller PeerPoller { get; }
 
+    public DroppedVoterCheck DroppedVoters { get; }
+
     public DivergenceCheck DivergenceCheck { get; }
 
     public void Start(IPeerHandler handler)
@@ -146,6 +149,7 @@ internal sealed class MemberParts
         }
 
         Local.Supervisor.Run("peer-checks", PeerPoller.RunAsync, Local.Ending);
+        Local.Supervisor.Run("dropped-voters", DroppedVoters.RunAsync, Local.Ending);
         DivergenceCheck.Start();
         Local.Lifetime.SetRunning();
     }

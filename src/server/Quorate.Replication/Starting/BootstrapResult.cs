@@ -36,6 +36,9 @@ internal sealed record BootstrapResult(ulong Id, Backend Backend, ClusterStore C
     /// </summary>
     public IReadOnlyList<ClusterMember> Remotes { get; init; } = [];
 
+    /// <summary>The peer URLs of the voters that this start has dropped by force.</summary>
+    public IReadOnlyList<string> DroppedVoterUrls { get; init; } = [];
+
     /// <summary>
     /// Writes the initial entries of a new cluster, and returns the state with them. All its members write the same ones, without
     /// communicating. Entries that an interrupted first start has already written are kept.

@@ -89,9 +89,16 @@ internal sealed class ForcedRecovery
     }
 
     /// <summary>Every peer URL that the database or the log has for a member other than this one.</summary>
-    public IEnumerable<string> UrlsOfPeers => _pending.Where(change => change.Context.Length > 0)
+    public IEnumerable<string> UrlsOfPeers => Peers.SelectMany(member => member.PeerUrls);
+
+    /// <summary>Those of <see cref="UrlsOfPeers"/> whose member is a voter in the database, or becomes one in the log.</summary>
+    public IEnumerable<string> UrlsOfVoters => Peers.Where(member =>
+            _applied.Voters.Any(voter => voter.Id == member.Id) || Pending(ConfChangeType.AddNode).Contains(member.Id))
+        .SelectMany(member => member.PeerUrls).Distinct();
+
+    private IEnumerable<ClusterMember> Peers => _pending.Where(change => change.Context.Length > 0)
         .Select(change => ClusterMember.FromJson(change.Context.Span) with { Id = change.NodeId }).Concat(_applied.Sorted)
-        .Where(member => member.Id != _own).SelectMany(member => member.PeerUrls);
+        .Where(member => member.Id != _own);
 
     private IEnumerable<ulong> Ids =>
         _applied.Members.Keys.Union(Pending(ConfChangeType.AddNode)).Union(Pending(ConfChangeType.AddLearnerNode));

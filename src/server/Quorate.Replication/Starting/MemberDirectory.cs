@@ -103,8 +103,10 @@ internal sealed class MemberDirectory(MemberOptions options, MemberLogger log, C
         }
 
         HardState state = stored.HardState;
+        string[] dropped = [];
         if (forces)
         {
+            dropped = [.. stored.Recovery.UrlsOfVoters.Except(options.PeerUrls)];
             IReadOnlyList<string>? peerUrls = stored.Recovery.IsListed ? null : options.PeerUrls;
             (state, Entry[] appended) = stored.Recovery.Write(_wal!, _lineage, options.Random, peerUrls);
             stored.Entries.AddRange(appended);
@@ -132,6 +134,7 @@ internal sealed class MemberDirectory(MemberOptions options, MemberLogger log, C
             AppliedTerm = applied > start.Index ? stored.Entries[(int)(applied - start.Index - 1)].Term : start.Term,
             SnapshotIndex = start.Index,
             AppliedBytes = _trimmer.AppliedBytes,
+            DroppedVoterUrls = dropped,
         };
     }
 

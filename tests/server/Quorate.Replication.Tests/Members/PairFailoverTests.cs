@@ -130,6 +130,49 @@ public sealed class PairFailoverTests
         AssertRefused(_cluster[0]);
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_peer_that_has_not_gone_on_blocks_the_failover_only_until_it_is_dead(bool hangs)
+    {
+        Promote(_cluster[0], ReplacePeer(forces: false));
+        _cluster.Put(_cluster[1], "key", "acknowledged");
+        _cluster[0].Crash();
+        _cluster[1].IgnoresQuestions = hangs;
+        AssertRefused(_cluster[0]);
+
+        _cluster[1].Crash();
+        Force(_cluster[0]);
+
+        Assert.Equal((1, "acknowledged"), (_cluster[0].Running.Cluster.Members.Count, _cluster.Get(_cluster[0], "key")));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Members_that_were_both_forced_while_cut_off_report_each_other_until_one_has_rejoined(bool isPeerGo)
+    {
+        _cluster.Machines.ForEach(machine => machine.Crash());
+        _cluster.Machines.ForEach(machine => machine.IsConnected = false);
+        _cluster[1].ImitatesGo = isPeerGo;
+        _cluster.Machines.ForEach(machine => Force(machine));
+        _cluster.RunFor(TimeSpan.FromSeconds(25));
+        Assert.DoesNotContain(_cluster.Machines, ReportsOtherCluster);
+
+        _cluster.Machines.ForEach(machine => machine.IsConnected = true);
+        _cluster.RunFor(TimeSpan.FromSeconds(11));
+        Assert.All(_cluster.Machines, machine => Assert.True(ReportsOtherCluster(machine)));
+
+        _cluster[1].Wipe();
+        AddLearner(_cluster[0], _cluster[1], forces: false);
+        _cluster.RunFor(TimeSpan.FromSeconds(11));
+        Assert.DoesNotContain(_cluster.Machines, ReportsOtherCluster);
+        Assert.Contains(_cluster[0].Running.Verdict.Concerns, each => each.Text.Contains("runs with --force-new-cluster"));
+
+        static bool ReportsOtherCluster(VirtualMember machine) =>
+            machine.Running.Verdict.Concerns.Any(each => each.Kind == ConcernKind.OtherCluster);
+    }
+
     private void AssertRefused(VirtualMember machine) =>
         Assert.Equal(StartRefusals.SpentFlag, Assert.Throws<BootstrapException>(() => Force(machine)).Message);
 
