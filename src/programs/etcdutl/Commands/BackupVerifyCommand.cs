@@ -2,6 +2,7 @@ using Quorate.Backup.Archive;
 using Quorate.Backup.Stores;
 using Quorate.Backup.Verification;
 using Quorate.CommandLine;
+using Quorate.Protocol.GoSyntax;
 using Quorate.Tools;
 
 namespace Quorate.Etcdutl.Commands;
@@ -12,10 +13,12 @@ namespace Quorate.Etcdutl.Commands;
 /// </summary>
 internal static class BackupVerifyCommand
 {
-    private static readonly Flag<TimeSpan?> s_maxAge = Flag.Text("max-age", "",
-        "Fail if the newest data in the backup is older than this, such as 10m. With this flag, verification also fails if the "
-        + "cluster was wiped or replaced and you have not confirmed that with \"backup accept\"")
-        .IfSet(text => BackupRunCommand.ParseDays("max-age", text));
+    /// <summary>The exit code for a backup whose only fault is its age.</summary>
+    private const int WholeButOld = 6;
+
+    private static readonly Flag<TimeSpan?> s_maxAge = Flag.Text("max-age", "2d",
+        "Fail if the newest data in the backup is older than this, such as 10m; 0 means no limit, as for an archive")
+        .Select(ParseMaxAge);
 
     public static void Flags(FlagSet flags) => BackupStoreFlags.Add(flags.Add(s_maxAge));
 
@@ -29,9 +32,24 @@ internal static class BackupVerifyCommand
         TimeSpan? maxAge = context.Flags.Get(s_maxAge);
         using IBackupStore store = BackupStoreFlags.Open(context.Flags, context.Arguments[0]);
         using var progress = new ConsoleProgress(line => UtlContext.Log.Info(line));
-        IReadOnlyList<string> faults = BackupCheck.Run(BackupCatalog.Load(store), maxAge, TimeProvider.System,
+        BackupCheck.Result result = BackupCheck.Run(BackupCatalog.Load(store), maxAge, TimeProvider.System,
             line => progress.Interrupt(() => Console.Out.WriteLine(line)), progress.Show);
-        return faults.Count == 0 ? ExitCodes.Success : throw new CommandException(ExitCodes.Error,
-            $"{faults.Count} {(faults.Count == 1 ? "fault" : "faults")} in {store.Location}:\n{string.Join('\n', faults)}");
+        if (result.Faults.Count > 0)
+        {
+            IReadOnlyList<string> faults = result.All;
+            throw new CommandException(ExitCodes.Error,
+                $"{faults.Count} {(faults.Count == 1 ? "fault" : "faults")} in {store.Location}:\n{string.Join('\n', faults)}");
+        }
+
+        if (result.Staleness is { } staleness)
+        {
+            throw new CommandException(WholeButOld,
+                $"{store.Location} is whole, but {staleness}. To check an archive, pass --max-age=0");
+        }
+
+        return ExitCodes.Success;
     }
+
+    private static TimeSpan? ParseMaxAge(string text) =>
+        Durations.TryParse(text, out TimeSpan age) && age == TimeSpan.Zero ? null : BackupRunCommand.ParseDays("max-age", text);
 }

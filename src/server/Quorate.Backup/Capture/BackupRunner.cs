@@ -138,6 +138,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
         var catalog = BackupCatalog.LoadClaimed(store);
         BackupSeries? series = catalog.Histories.LastOrDefault();
         ReportState(catalog);
+        ulong lineage = await source.ReadLineageAsync(cancellation).ConfigureAwait(false);
         BackupTime asked = run.Clock.Now;
         ResponseHeader head = await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
         SeriesResumeDecision found =
@@ -146,7 +147,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
         if (found.Position is not { } position)
         {
             long keys = await source.CountKeysAsync(head.Revision, cancellation).ConfigureAwait(false);
-            Begin(catalog, found, head, keys, asked);
+            Begin(catalog, found, head, lineage, keys, asked);
             return null;
         }
 
@@ -188,7 +189,8 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
     /// <summary>
     /// Starts a new series at the cluster's current revision, by writing its first segment, which has no changes.
     /// </summary>
-    private void Begin(BackupCatalog catalog, SeriesResumeDecision why, ResponseHeader head, long keys, BackupTime asked)
+    private void Begin(BackupCatalog catalog, SeriesResumeDecision why, ResponseHeader head, ulong lineage, long keys,
+        BackupTime asked)
     {
         string name = FileNames.OfHistory((catalog.All.LastOrDefault()?.Number ?? 0) + 1);
         string? inherited = catalog.Histories is [.., var before] ? catalog.WhyUnexpected(before) : null;
@@ -197,6 +199,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
         {
             Revision = head.Revision,
             Term = head.RaftTerm,
+            Lineage = lineage,
             CompleteUntil = asked.Wall,
             Sample = new Sample { Count = keys },
         };
@@ -217,7 +220,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
         {
             report.Warn("this is not the cluster that was backed up before, whose last state is kept. Restore that state, or "
                 + "confirm the new one with `etcdutl backup accept`",
-                ("history", catalog.Histories[^1].Name), ("reason", unexpected));
+                ("series", catalog.Histories[^1].Name), ("reason", unexpected));
         }
 
         report.IsUnexpected.Set(unexpected is null ? 0 : 1);

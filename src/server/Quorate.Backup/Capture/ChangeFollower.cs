@@ -180,6 +180,12 @@ internal sealed class ChangeFollower(BackupRunContext run, SourceMember source, 
         }
 
         writer.Position.Term = head.RaftTerm;
+        if (writer.Position.Lineage == 0)
+        {
+            // A cluster that comes from Go etcd gets its lineage while it runs.
+            writer.Position.Lineage = await source.ReadLineageAsync(cancellation).ConfigureAwait(false);
+        }
+
         backlog.Check(asked, head.Revision, writer.Revision);
         if (run.Silence.TryExpire(backlog.FruitlessChecks * run.Options.Tick))
         {

@@ -17,8 +17,8 @@ internal sealed record SeriesResumeDecision(Position? Position, string Reason = 
 
     /// <summary>
     /// A rise of the term by this much is taken as a sign of a restore, and so is such a rise of the revision if the end of the
-    /// series is compacted. A restore from a backup, or a recovery, raises both by at least a billion. A cluster is very
-    /// unlikely to advance half as far by itself.
+    /// series is compacted. The first restore or recovery raises both by at least a billion, and a cluster is very
+    /// unlikely to advance half as far by itself. A second one adds only the time since the first, so only the lineage shows it.
     /// </summary>
     private const long RaisedByRestore = 500_000_000;
 
@@ -53,17 +53,31 @@ internal sealed record SeriesResumeDecision(Position? Position, string Reason = 
 
         try
         {
-            Position position = readEnd();
-            if (head.RaftTerm < position.Term)
-            {
-                return Unexpected($"the cluster's term is lower than it was: {Restored}");
-            }
+            return await CompareAsync(readEnd(), source, head, cancellation).ConfigureAwait(false);
+        }
+        catch (DamagedBackupException error)
+        {
+            return new SeriesResumeDecision(null, error.Message);
+        }
+    }
 
-            if (position.Term > 0 && head.RaftTerm - position.Term >= RaisedByRestore)
-            {
-                return Unexpected($"the cluster is in term {head.RaftTerm}, and was in {position.Term}: it was restored");
-            }
+    private static async Task<SeriesResumeDecision> CompareAsync(Position position, SourceMember source, ResponseHeader head,
+        CancellationToken cancellation)
+    {
+        if (head.RaftTerm < position.Term)
+        {
+            return Unexpected($"the cluster's term is lower than it was: {Restored}");
+        }
 
+        if (position.Term > 0 && head.RaftTerm - position.Term >= RaisedByRestore)
+        {
+            return Unexpected($"the cluster is in term {head.RaftTerm}, and was in {position.Term}: it was restored");
+        }
+
+        // Read the lineage first, so that the series never takes that of a cluster which has replaced the compared one.
+        ulong lineage = await source.ReadLineageAsync(cancellation).ConfigureAwait(false);
+        try
+        {
             if (!await source.HasAsync(position.Sample, position.Revision, cancellation).ConfigureAwait(false))
             {
                 return Unexpected($"the cluster has other keys at revision {position.Revision} than it had: {Restored}");
@@ -73,19 +87,36 @@ internal sealed record SeriesResumeDecision(Position? Position, string Reason = 
             {
                 position.Sample.Count = await source.CountKeysAsync(position.Revision, cancellation).ConfigureAwait(false);
             }
-
-            return new SeriesResumeDecision(position);
-        }
-        catch (DamagedBackupException error)
-        {
-            return new SeriesResumeDecision(null, error.Message);
         }
         catch (EtcdException error) when (error.Kind == EtcdErrorKind.Compacted)
         {
-            return head.Revision - end >= RaisedByRestore
-                ? Unexpected($"the cluster is at revision {head.Revision}, and was at {end}: it was restored")
-                : new SeriesResumeDecision(null, $"the cluster has compacted what comes after revision {end}");
+            return JudgeGap(position, head, await source.ReadLineageAsync(cancellation).ConfigureAwait(false));
         }
+
+        // The cluster has all that the series has, so even a new lineage continues it, as after a lossless forced start.
+        if (lineage != 0)
+        {
+            position.Lineage = lineage;
+        }
+
+        return new SeriesResumeDecision(position);
+    }
+
+    /// <summary>Tells a compaction from a restore or a recovery, which also marks the end of the series as compacted.</summary>
+    private static SeriesResumeDecision JudgeGap(Position end, ResponseHeader head, ulong lineage)
+    {
+        if (head.Revision - end.Revision >= RaisedByRestore)
+        {
+            return Unexpected($"the cluster is at revision {head.Revision}, and was at {end.Revision}: it was restored");
+        }
+
+        if (lineage != 0 && end.Lineage != 0 && lineage != end.Lineage)
+        {
+            return Unexpected($"the cluster has a new lineage, and no longer has revision {end.Revision}: it was restored or "
+                + "recovered");
+        }
+
+        return new SeriesResumeDecision(null, $"the cluster has compacted what comes after revision {end.Revision}");
     }
 
     private static SeriesResumeDecision Unexpected(string reason) => new(null, reason, IsUnexpected: true);

@@ -4,6 +4,7 @@ using Quorate.Backup.Archive;
 using Quorate.Backup.Archive.Records;
 using Quorate.Client;
 using Quorate.Protocol;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Backup.Capture;
 
@@ -19,6 +20,7 @@ internal sealed class SourceMember(EtcdClientOptions options) : IAsyncDisposable
     private static readonly ByteString s_zero = ByteString.CopyFrom(0);
 
     private readonly EtcdClient _client = new(options);
+    private bool _hidesLineage;
 
     public string Endpoint => options.Endpoints[0];
 
@@ -28,6 +30,29 @@ internal sealed class SourceMember(EtcdClientOptions options) : IAsyncDisposable
     /// </summary>
     public async Task<ResponseHeader> ReadHeadAsync(CancellationToken cancellation) =>
         (await ReadAsync(new RangeRequest { Key = s_zero, CountOnly = true }, cancellation).ConfigureAwait(false)).Header;
+
+    /// <summary>
+    /// Returns the number of the cluster's lineage. It is 0 if the member does not know it yet, or if the call does not exist or
+    /// is refused, as with Go etcd and its proxy.
+    /// </summary>
+    public async Task<ulong> ReadLineageAsync(CancellationToken cancellation)
+    {
+        if (_hidesLineage)
+        {
+            return 0;
+        }
+
+        try
+        {
+            return (await CallAsync((calls, options) => new Contacts.ContactsClient(calls).ContactListAsync(new(), options),
+                cancellation).ConfigureAwait(false)).History;
+        }
+        catch (EtcdException error) when (!error.IsTransient)
+        {
+            _hidesLineage = true;
+            return 0;
+        }
+    }
 
     public async Task<long> CountKeysAsync(long revision, CancellationToken cancellation) =>
         (await ReadAsync(new RangeRequest { Key = s_zero, RangeEnd = s_zero, Revision = revision, CountOnly = true },

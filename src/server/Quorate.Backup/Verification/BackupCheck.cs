@@ -6,13 +6,9 @@ namespace Quorate.Backup.Verification;
 /// <summary>Checks a whole backup: each series, the gaps between successive series, and how old its latest state is.</summary>
 internal static class BackupCheck
 {
-    /// <summary>Returns a message for each fault.</summary>
-    /// <param name="maxAge">
-    /// If it is not null, it is also a fault if the time of the latest state differs from now by more than this, or if the latest
-    /// series was not expected and has not been accepted.
-    /// </param>
+    /// <param name="maxAge">By how much the time of the latest state may differ from now; null for no limit.</param>
     /// <param name="say">Gets the findings, a line at a time.</param>
-    public static IReadOnlyList<string> Run(BackupCatalog catalog, TimeSpan? maxAge, TimeProvider time, Action<string> say,
+    public static Result Run(BackupCatalog catalog, TimeSpan? maxAge, TimeProvider time, Action<string> say,
         ProgressCallback progress)
     {
         // Take the time for the age of the backup now. The check may take long, and it sees only the files that were listed
@@ -49,12 +45,12 @@ internal static class BackupCheck
         progress("");
         if (before is null)
         {
-            return [.. faults, "there is no base snapshot yet, so nothing can be restored"];
+            return new Result([.. faults, "there is no base snapshot yet, so nothing can be restored"], null);
         }
 
         if (catalog.WhyUnexpected(catalog.Histories[^1]) is { } reason)
         {
-            (maxAge is null ? say : faults.Add)($"{catalog.Histories[^1].Name} was not expected: {reason}. "
+            faults.Add($"{catalog.Histories[^1].Name} was not expected: {reason}. "
                 + "Restore the series before it, or confirm it with `etcdutl backup accept`");
         }
 
@@ -66,11 +62,11 @@ internal static class BackupCheck
             say(state);
             if (age.Duration() > maxAge)
             {
-                faults.Add($"{state}, and --max-age is {Text(maxAge.Value)}");
+                return new Result(faults, $"{state}, and --max-age is {Text(maxAge.Value)}");
             }
         }
 
-        return faults;
+        return new Result(faults, null);
     }
 
     private static string Describe(BackupSeries series, SeriesCheck check)
@@ -111,4 +107,11 @@ internal static class BackupCheck
         { TotalMinutes: >= 2 } => $"{(long)time.TotalMinutes} minutes",
         _ => $"{(long)time.TotalSeconds} s",
     };
+
+    /// <param name="Faults">A message for each fault. It is one if the newest series is unexpected.</param>
+    /// <param name="Staleness">Says that the latest state is too old; null if it is not.</param>
+    public sealed record Result(IReadOnlyList<string> Faults, string? Staleness)
+    {
+        public IReadOnlyList<string> All => Staleness is null ? Faults : [.. Faults, Staleness];
+    }
 }

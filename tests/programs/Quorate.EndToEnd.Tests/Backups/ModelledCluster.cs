@@ -24,6 +24,8 @@ internal sealed class ModelledCluster(Random random, Timeline timeline, Action<s
 
     public string PeerUrl => _host.PeerUrl;
 
+    public string DataDirectory { get; private set; } = "";
+
     public EtcdClientOptions Options => OptionsFor(_host.ClientUrl);
 
     private ClusterState State => timeline.Last.State;
@@ -44,6 +46,7 @@ internal sealed class ModelledCluster(Random random, Timeline timeline, Action<s
     {
         await DisposeAsync();
         timeline.BeginCluster(state);
+        DataDirectory = directory;
         _server = await EtcdServer.StartAsync(new EtcdServerOptions
         {
             Name = Name,

@@ -2,8 +2,11 @@ using System.Collections.Concurrent;
 using System.Diagnostics;
 using Quorate.Backup.Archive;
 using Quorate.Backup.Capture;
+using Quorate.Backup.Offline;
+using Quorate.Backup.Recovery;
 using Quorate.Backup.Stores;
 using Quorate.Backup.Verification;
+using Quorate.Replication.Recovering;
 
 namespace Quorate.EndToEnd.Tests.Backups;
 
@@ -69,7 +72,9 @@ internal sealed class RandomBackupRun : IAsyncDisposable
             .SelectMany(step => Enumerable.Repeat(step.Run, step.Weight))];
         await WipeAsync();
         Heal();
-        foreach (Func<Task> step in _random.GetItems(steps, length))
+        Func<Task>[] chosen = _random.GetItems(steps, length);
+        chosen[_random.Next(length)] = RecoverTwiceAsync;
+        foreach (Func<Task> step in chosen)
         {
             await step();
             await PassAsync(_random.Next(3) * Tick / 2);
@@ -97,6 +102,8 @@ internal sealed class RandomBackupRun : IAsyncDisposable
         step();
         return Task.CompletedTask;
     }
+
+    private static bool IsUnexpectedSeries(string fault) => fault.Contains("was not expected", StringComparison.Ordinal);
 
     private void Note(string line) => _log.Enqueue($"{HostClock.Text(_clock.Now)}: {line}");
 
@@ -152,8 +159,11 @@ internal sealed class RandomBackupRun : IAsyncDisposable
         Judge.CheckLatest(_timeline.Promises is [.., var before] && before.Moment.State.Revision > _timeline.Last.State.Revision);
         _timeline.AddPromise(history);
         Judge.CheckRetention();
-        Assert.Empty(BackupCheck.Run(BackupCatalog.Load(_store), maxAge: null, _clock, _ => { }, (_, _, _) => { }));
+        Assert.All(Verify(), fault => Assert.True(IsUnexpectedSeries(fault) && _timeline.Last.Cluster > 1, fault));
     }
+
+    private IReadOnlyList<string> Verify() =>
+        BackupCheck.Run(BackupCatalog.Load(_store), maxAge: null, _clock, _ => { }, (_, _, _) => { }).Faults;
 
     /// <summary>
     /// Restores the backup to a random point in time. The time is usually recent, because older backup files may have been
@@ -188,6 +198,35 @@ internal sealed class RandomBackupRun : IAsyncDisposable
             Directory.Move(_restorer.DataDirectory, NextDirectory);
             await _cluster.ReplaceAsync(NextDirectory, restored.State with { Revision = revision });
         }
+    }
+
+    /// <summary>
+    /// Recovers the cluster twice from the same directory. The second recovery loses a saved write, and raises the revision only
+    /// by the seconds since the first.
+    /// </summary>
+    private async Task RecoverTwiceAsync()
+    {
+        (string source, ClusterState state) = (_cluster.DataDirectory, _timeline.Last.State);
+        await RecoverAsync(source, state);
+        await AcceptAsync();
+        await _cluster.PutAsync();
+        await CatchUpAsync();
+        Assert.Empty(Verify());
+
+        await RecoverAsync(source, state);
+        await CatchUpAsync();
+        Assert.Contains(Verify(), IsUnexpectedSeries);
+    }
+
+    private async Task RecoverAsync(string source, ClusterState state)
+    {
+        await _cluster.DisposeAsync();
+        var survivors = new SurvivingMembers([DataDirectoryReader.Read(source, "", TimeSpan.Zero)]);
+        string log = $"{source}/member/wal";
+        RaisedStart raised = QuorumRecovery.ChooseStart(survivors, log, DateTimeOffset.UtcNow)!;
+        Note($"recover {Path.GetFileName(source)}, at revision {raised.Revision}");
+        QuorumRecovery.Apply(survivors.Best, log, NextDirectory, [_cluster.PeerUrl], raised);
+        await _cluster.ReplaceAsync(NextDirectory, state with { Revision = raised.Revision });
     }
 
     private Task WipeAsync()

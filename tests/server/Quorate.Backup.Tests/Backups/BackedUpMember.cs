@@ -34,6 +34,8 @@ internal sealed class BackedUpMember : IAsyncDisposable
 
     public EtcdClient Client { get; private set; } = null!;
 
+    public string DataDirectory { get; private set; } = "";
+
     public bool HasBackupEnded => _run is { Task.IsCompleted: true };
 
     public BackupCatalog Catalog => BackupCatalog.LoadClaimed(Store);
@@ -47,19 +49,20 @@ internal sealed class BackedUpMember : IAsyncDisposable
 
     /// <summary>Stops the member, and starts a new member on another data directory.</summary>
     /// <param name="directory">The data directory; null for an empty one.</param>
-    public async Task ReplaceClusterAsync(string? directory = null)
+    public async Task ReplaceClusterAsync(string? directory = null, bool forces = false)
     {
         await StopClusterAsync();
+        DataDirectory = directory ?? NewDirectory();
         _server = await EtcdServer.StartAsync(new EtcdServerOptions
         {
-            DataDirectory = directory ?? NewDirectory(),
+            DataDirectory = DataDirectory,
             ListenClientUrls = ["http://127.0.0.1:0"],
             ListenPeerUrls = ["http://127.0.0.1:0"],
             AdvertisePeerUrls = [PeerUrl],
             InitialCluster = $"default={PeerUrl}",
             HeartbeatInterval = TimeSpan.FromMilliseconds(10),
             ElectionTimeout = TimeSpan.FromMilliseconds(100),
-            Flags = { ["unsafe-no-fsync"] = "true", ["bcrypt-cost"] = "4" },
+            Flags = { ["unsafe-no-fsync"] = "true", ["bcrypt-cost"] = "4", ["force-new-cluster"] = forces ? "true" : "false" },
         });
         Client = Connect(null, null);
     }
@@ -152,8 +155,8 @@ internal sealed class BackedUpMember : IAsyncDisposable
     public (string Findings, string Faults) Verify(TimeSpan? maxAge = null)
     {
         var findings = new List<string>();
-        IReadOnlyList<string> faults = BackupCheck.Run(BackupCatalog.Load(Store), maxAge, Clock, findings.Add, (_, _, _) => { });
-        return (string.Join('\n', findings), string.Join('\n', faults));
+        BackupCheck.Result result = BackupCheck.Run(BackupCatalog.Load(Store), maxAge, Clock, findings.Add, (_, _, _) => { });
+        return (string.Join('\n', findings), string.Join('\n', result.All));
     }
 
     /// <summary>Fills the backup store with files that earlier releases wrote.</summary>

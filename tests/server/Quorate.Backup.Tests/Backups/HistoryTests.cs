@@ -33,8 +33,7 @@ public sealed class HistoryTests
         Assert.Matches("history-0001: revisions 1 to 2, .* 1 keys.*\n.*history-0002: .* 0 keys.*unexpected",
             member.Refusal(new()));
         Assert.Equal("precious=1", member.KeysAt(new() { History = "history-0001" }));
-        Assert.Empty(member.Verify().Faults);
-        Assert.Contains("history-0002 was not expected", member.Verify(s_week).Faults, StringComparison.Ordinal);
+        Assert.Contains("history-0002 was not expected", member.Verify().Faults, StringComparison.Ordinal);
 
         Assert.Throws<BackupException>(() => member.Catalog.Accept("history-0001", member.Clock));
         member.Catalog.Accept("history-0002", member.Clock);

@@ -82,7 +82,8 @@ public sealed class OtherVersionTests
             .Single().Value.ToStringUtf8());
         Assert.Equal(7, Assert.Single(catalog.Histories[0].Expiries).First.Revision);
         Assert.Equal(forgedSuffix is null ? [] : [$"memory/{forged}"],
-            BackupCheck.Run(catalog, null, member.Clock, _ => { }, (_, _, _) => { }).Select(fault => fault.Split(' ')[0]));
+            BackupCheck.Run(catalog, null, member.Clock, _ => { }, (_, _, _) => { }).Faults
+                .Select(fault => fault.Split(' ')[0]));
     }
 
     [Theory]
