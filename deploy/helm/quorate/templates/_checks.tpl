@@ -56,5 +56,21 @@ data must never depend on it.
         "Correct your values. To change the folder, first set replicas=0 and wait until the pods are gone" | fail }}
     {{- end }}
   {{- end }}
+
+  {{- /* From Kubernetes 1.37, a rollout deletes all old pods that have been ready for less than minReadySeconds. */}}
+  {{- $quorum := add1 (div $members 2) }}
+  {{- if and (not $.Values.rollout.force) (gt $members 2) (ge $ready $quorum) (lt (int64 .status.availableReplicas) $quorum) }}
+    {{- /* Members that keep crashing never become available, and this upgrade may be their repair. */}}
+    {{- $hasCrashed := false }}
+    {{- range until (int .spec.replicas) }}
+      {{- range lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $cluster .) | dig "status" "containerStatuses" list }}
+        {{- $hasCrashed = or $hasCrashed (dig "lastState" "terminated" "exitCode" 0 .) }}
+      {{- end }}
+    {{- end }}
+    {{- if not $hasCrashed }}
+      {{- cat "the members have only just become ready, so a rollout could restart a majority at once. Try again in"
+        (int .spec.minReadySeconds) "seconds, or add --set rollout.force=true" | fail }}
+    {{- end }}
+  {{- end }}
 {{- end }}
 {{- end }}

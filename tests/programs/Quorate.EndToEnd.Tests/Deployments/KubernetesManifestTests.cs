@@ -72,11 +72,30 @@ public sealed class KubernetesManifestTests : IDisposable
         Assert.Contains("tls.enabled cannot change", await HelmErrorAsync("--set=replicas=2"));
         Assert.Equal("", await HelmErrorAsync("--force-conflicts", "--set=rollout.force=true,rollout.partition=2"));
 
+        // Pods that have only just become ready hold an upgrade up, unless it may be a repair.
+        Assert.Contains("Try again in 30 seconds", await UpgradeWithAsync(ready: 3, available: 1));
+        Assert.Equal("", await UpgradeWithAsync(ready: 3, available: 1, "--set=rollout.force=true"));
+        Assert.Equal("", await UpgradeWithAsync(ready: 3, available: 2));
+        Assert.Equal("", await UpgradeWithAsync(ready: 1, available: 0));
+        await KubectlAsync("label", "namespace", PodManifest.Namespace, "pod-security.kubernetes.io/warn-");
+        await KubectlAsync("run", "etcd-1", "--image=quorate");
+        Assert.Contains("Try again", await UpgradeWithAsync(ready: 3, available: 0));
+        await KubectlAsync("patch", "pod/etcd-1", "--subresource=status",
+            """--patch={"status":{"containerStatuses":[{"name":"etcd-1","lastState":{"terminated":{"exitCode":137}}}]}}""");
+        Assert.Equal("", await UpgradeWithAsync(ready: 3, available: 0));
+
         // A second cluster needs no force for its later upgrades.
         await File.WriteAllTextAsync($"{_folder}/other.yaml", await Command.OutputAsync(ControlPlane.Find("helm"),
             ["--kubeconfig=/dev/null", "template", "other", DeployFolder.PathOf("helm/quorate"), "--set=image=quorate"]));
         await KubectlAsync("create", $"--filename={_folder}/other.yaml");
         Assert.Equal("", await HelmErrorAsync("--dry-run=server", "--take-ownership", "--set=fullnameOverride=other"));
+
+        async Task<string> UpgradeWithAsync(int ready, int available, string flag = "--set=rollout.force=false")
+        {
+            await KubectlAsync("patch", "statefulset/etcd", "--subresource=status",
+                $$$"""--patch={"status":{"replicas":3,"readyReplicas":{{{ready}}},"availableReplicas":{{{available}}} }}""");
+            return await HelmErrorAsync("--dry-run=server", flag);
+        }
 
         async Task<string> HelmErrorAsync(params string[] flags)
         {
