@@ -20,7 +20,11 @@ internal static class RestoreFlags
     public static readonly Flag<long> InitialMemoryMapSize = Flag.Bytes("initial-memory-map-size", 10737418240,
         "Accepted for compatibility; it has no effect");
     public static readonly Flag<long> BumpRevision = Flag.Unsigned("bump-revision", 0,
-        "Number to add to the snapshot's revision; requires --mark-compacted");
+        "Number to add to the snapshot's revision; requires --mark-compacted. Without this flag, a cluster of one member gets a "
+        + "revision from the clock, and a larger one keeps that of the snapshot");
+    public static readonly Flag<bool> KeepRevision = Flag.Boolean("keep-revision",
+        "Keep the snapshot's revision and its revision history, as etcd does; you must then restart all clients of the old "
+        + "cluster. The same as --bump-revision=0");
     public static readonly Flag<bool> MarkCompacted = Flag.Boolean("mark-compacted",
         "After increasing the revision with --bump-revision (required), mark all earlier revisions as compacted");
 
@@ -29,5 +33,5 @@ internal static class RestoreFlags
         .Add(WalDir, Name, InitialCluster, InitialClusterToken, InitialAdvertisePeerUrls);
 
     public static void AddAll(FlagSet flags) => AddMember(flags)
-        .Add(DataDir, SkipHashCheck, InitialMemoryMapSize, BumpRevision, MarkCompacted);
+        .Add(DataDir, SkipHashCheck, InitialMemoryMapSize, BumpRevision, MarkCompacted, KeepRevision);
 }

@@ -37,7 +37,7 @@ internal static class UtlProgram
     public static CommandTable<UtlCommand> Table { get; } = new("etcdutl",
         "Works on etcd's data directories, snapshots and backups.", s_sections,
     [
-        new("backup accept", "<backup> <history>",
+        new("backup accept", "<backup> <series>",
             "Confirms that the backed-up cluster was wiped or replaced on purpose, so that backup files from before that event "
             + "may expire. After such an event, the backup continues in a new series. Stop \"backup run\" first, and pass the "
             + "name of the newest series, as shown by \"backup list\"",
@@ -59,7 +59,8 @@ internal static class UtlProgram
             BackupRunCommand.Flags, BackupRunCommand.Run),
         new("backup verify", "<backup>",
             "Checks that a backup has no gaps or damage in its unexpired files, and that the backed-up key-value data matches "
-            + "the hashes that the cluster reported during the backup. The loss of its newest files may show only with --max-age",
+            + "the hashes that the cluster reported during the backup. The exit code is 6 if the backup is whole but too "
+            + "old, and 1 for any other fault, such as an unexpected newest series",
             "etcdutl backup verify /backup/etcd --max-age 10m", BackupVerifyCommand.Flags, BackupVerifyCommand.Run),
         new("changes", "[prefix]",
             "Lists past changes to the keys under a prefix, from a running cluster or from a backup. Without --from, times need "
@@ -92,10 +93,11 @@ internal static class UtlProgram
         new("snapshot bump", "<filename>",
             "Prints the --bump-revision that starts a restore of a snapshot above all revisions that clients have seen, even if "
             + "the cluster was recovered or restored since. It depends on the clock, so run it once, and give all members the "
-            + "result",
+            + "result. A cluster of one member does not need it",
             "etcdutl snapshot bump backup.db", _ => { }, SnapshotBumpCommand.Run),
         new("snapshot restore", "<filename> [options]",
-            "Restores a snapshot file into a data directory for one member of a new cluster",
+            "Restores a snapshot file into a data directory for one member of a new cluster. If that is the only member, the "
+            + "revision is raised, so that clients of the old cluster reload",
             "etcdutl snapshot restore backup.db --name m1 --initial-cluster m1=http://127.0.0.1:2380 "
             + "--initial-advertise-peer-urls http://127.0.0.1:2380 --data-dir m1.etcd",
             RestoreFlags.AddAll, SnapshotRestoreCommand.Run),

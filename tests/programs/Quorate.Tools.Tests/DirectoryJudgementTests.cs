@@ -126,7 +126,7 @@ public sealed class DirectoryJudgementTests : IDisposable
     [Theory]
     [InlineData("3.8")]
     [InlineData("3.7")]
-    public void Data_of_etcd_3_8_gets_one_refusal_from_the_member_and_every_tool(string storage)
+    public void Data_of_etcd_3_8_can_be_restored_but_gets_one_refusal_from_the_member_check_and_recover(string storage)
     {
         RunAs("3.8", s_voters);
         Edit(backend => backend.Put(Buckets.Meta, MetaKeys.StorageVersion, Encoding.ASCII.GetBytes($"{storage}.0")));
@@ -137,8 +137,7 @@ public sealed class DirectoryJudgementTests : IDisposable
 
         Assert.Contains("`etcdctl downgrade enable 3.7`", refusal.Advice);
         string[][] commands = [["check", Data], ["recover", Data, "--skip-peer-check"],
-            ["recover", Data, "--skip-peer-check", "--apply", target],
-            ["snapshot", "restore", Database, "--skip-hash-check", target]];
+            ["recover", Data, "--skip-peer-check", "--apply", target]];
         Assert.All(commands, command =>
         {
             (int code, string output) = Utl(command);
@@ -147,6 +146,44 @@ public sealed class DirectoryJudgementTests : IDisposable
             Assert.DoesNotContain("damaged", output);
             Assert.False(Directory.Exists($"{_folder}/new/member"));
         });
+
+        (int restored, string said) = Utl("snapshot", "restore", Database, "--skip-hash-check", target);
+        Assert.Equal(0, restored);
+        Assert.Contains("Only Go etcd 3.8 starts on the restored data", said);
+        Assert.EndsWith($"remedy: {refusal.Advice}", Utl("check", $"{_folder}/new").Output.TrimEnd());
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Recover_prints_commands_only_for_members_without_join(bool usesJoin)
+    {
+        RunAs("3.7", s_voters);
+        if (usesJoin)
+        {
+            new MemberMarkerFiles(s_files, Data).Joined.Write("3.7");
+        }
+
+        (int code, string output) = Utl("recover", Data, "--skip-peer-check", "--apply", $"--data-dir={_folder}/new");
+
+        Assert.Equal(0, code);
+        Assert.Contains("Start the others with empty directories", output);
+        Assert.Equal(!usesJoin, output.Contains("\n  etcd", StringComparison.Ordinal));
+    }
+
+    [Theory]
+    [InlineData("http", "http", false)]
+    [InlineData("https", "https", false)]
+    [InlineData("https", "http", true)]
+    public void Recover_warns_if_a_new_peer_URL_drops_TLS(string before, string after, bool warns)
+    {
+        RunAs("3.7", s_voters);
+        Edit(backend => backend.Put(Buckets.Members, [.. "1"u8],
+            (MemberOf(1) with { PeerUrls = [$"{before}://127.0.0.1:2380"] }).ToJson()));
+
+        (int code, string output) = Utl("recover", Data, "--skip-peer-check", $"--new-peer-urls=m1={after}://127.0.0.9:2380");
+
+        Assert.Equal((0, warns), (code, output.Contains("127.0.0.9:2380 has no TLS", StringComparison.Ordinal)));
     }
 
     [Theory]

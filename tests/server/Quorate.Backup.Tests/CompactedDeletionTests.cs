@@ -52,7 +52,23 @@ public sealed class CompactedDeletionTests : IDisposable
         Assert.Equal(Compacted + 2_000_100_000, Restore(SnapshotBumpCommand.BumpFor($"{_path}/db", TimeSpan.Zero)));
     }
 
-    private long Restore(long bump)
+    [Fact]
+    public void Without_a_bump_the_revision_and_the_term_exceed_the_stored_ones_even_ahead_of_the_clock()
+    {
+        const long Compacted = 1L << 50;
+        const ulong Term = 1UL << 51;
+        using (Backend backend = Backend.Open(LocalFileSystem.Instance, $"{_path}/db"))
+        {
+            backend.Put(Buckets.Meta, MetaKeys.FinishedCompaction, RevisionKey.Encode(Compacted, 0, false));
+            backend.SetConsistentIndex(1, Term);
+            backend.Commit();
+        }
+
+        Assert.InRange(Restore(bump: null), Compacted + 2_000_000_000, 2 * Compacted);
+        Assert.InRange(DataDirectoryReader.Read($"{_path}/data", "", TimeSpan.Zero).Term, Term + 1_000_000_000, 2 * Term);
+    }
+
+    private long Restore(long? bump)
     {
         using (var target = RestoreDirectories.Claim($"{_path}/data", null))
         {

@@ -33,7 +33,7 @@ internal static class RecoverCommand
         "New data directory that --apply creates. By default DIR-recovered, where DIR is whichever of the given data "
         + "directories has the newest data");
     private static readonly Flag<bool> s_keepRevision = Flag.Boolean("keep-revision",
-        "Keep the revision and its history, so that watches continue. Use it only if you know that no write is lost: the "
+        "Keep the revision history, so that watches continue. Use it only if you know that no write is lost: the "
         + "directories are current, and not older copies, and are those of at least half of the voters");
 
     public static void Flags(FlagSet flags) => flags
@@ -60,6 +60,12 @@ internal static class RecoverCommand
         IReadOnlyList<string> answering = restarts || context.Flags.Get(s_skipPeerCheck) ? []
             : new RunningPeerFinder(() => ReadTls(context.Flags)).FindAnswering(survivors.AllMembers);
         Print(RecoveryFindings.Describe(survivors, answering, makesNewCluster: !restarts));
+        foreach (string url in addresses.UrlsWithoutTls)
+        {
+            Console.Error.WriteLine($"Warning: {url} has no TLS, but the member's old peer URL has. A member that keeps its "
+                + "certificates or its cluster secret needs an https URL in --new-peer-urls.");
+        }
+
         var steps = new RecoveryShellCommands(survivors, addresses, output);
         if (restarts)
         {
@@ -163,18 +169,14 @@ internal static class RecoverCommand
         {
             faults.Add("No log can be used. If that cannot be corrected, restore the database, which lacks only the last writes; "
                 + "add the flags with the member's name and URL:");
-            string database = $"{path}/member/snap/db";
-            faults.Add(RestoreCommand(path, ["snapshot", "restore", database, "--skip-hash-check",
-                $"--bump-revision={SnapshotBumpCommand.BumpFor(database, context.Timeout)}", "--mark-compacted"]));
+            faults.Add(RestoreCommand(path, ["snapshot", "restore", $"{path}/member/snap/db", "--skip-hash-check"]));
         }
         else
         {
             faults.Add("No directory can be used. If that cannot be corrected, restore your continuous backup, which lacks only "
-                + "the last seconds, or else your newest snapshot, with the BUMP that `etcdutl snapshot bump FILE` prints; "
-                + "add the flags with the member's name and URL:");
+                + "the last seconds, or else your newest snapshot; add the flags with the member's name and URL:");
             faults.Add(RestoreCommand(context.Arguments[0], ["backup", "restore", "LOCATION"]));
-            faults.Add(RestoreCommand(context.Arguments[0],
-                ["snapshot", "restore", "FILE", "--bump-revision=BUMP", "--mark-compacted"]));
+            faults.Add(RestoreCommand(context.Arguments[0], ["snapshot", "restore", "FILE"]));
         }
 
         throw new CommandException(ExitCodes.Error, string.Join('\n', faults));

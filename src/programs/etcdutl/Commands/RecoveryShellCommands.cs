@@ -4,6 +4,7 @@ using Quorate.CommandLine;
 using Quorate.Protocol.Transport;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
+using Quorate.Storage.Files;
 
 namespace Quorate.Etcdutl.Commands;
 
@@ -26,6 +27,12 @@ internal sealed class RecoveryShellCommands(SurvivingMembers survivors, PeerUrlC
         + "for it, follow docs/operations/runbooks/lost-quorum.md.";
 
     /// <summary>
+    /// Whether the members are known to have --join, so that they need no commands. Only a member that began empty records it.
+    /// </summary>
+    private bool UsesJoin =>
+        survivors.Reports.Any(report => new MemberMarkerFiles(LocalFileSystem.Instance, report.Path).Joined.Exists);
+
+    /// <summary>
     /// Returns the path if nothing exists there on this host, and otherwise the first free one of "PATH-2", "PATH-3" and so on.
     /// </summary>
     public static string Unused(string path) =>
@@ -35,10 +42,17 @@ internal sealed class RecoveryShellCommands(SurvivingMembers survivors, PeerUrlC
     /// <param name="logOf">Returns the separate WAL directory of a member; null if it has none.</param>
     public List<string> Restart(Func<DirectoryReport, string?> logOf)
     {
+        if (UsesJoin)
+        {
+            IEnumerable<string> names = survivors.Whole.Where(IsListed).Select(report => survivors.NameOf(report.MemberId));
+            return ["", $"Next: start {string.Join(", ", names)} as usual. Start any member that has lost its data, or was "
+                + "removed, with --join and an empty directory."];
+        }
+
         List<string> lines = ["", $"{Hosts} Next:"];
         foreach (DirectoryReport report in survivors.Whole)
         {
-            lines.Add(survivors.AllMembers.Any(member => member.Id == report.MemberId)
+            lines.Add(IsListed(report)
                 ? Start(report.LastKnown, report.Path, logOf(report) is { } log ? ["--wal-dir", log] : [])
                 : $"  # never start {report.Path} again: its member was removed. Add it again, with an empty directory");
         }
@@ -73,17 +87,25 @@ internal sealed class RecoveryShellCommands(SurvivingMembers survivors, PeerUrlC
         }
 
         lines.Add("Never start a member on its old directory again: it belongs to the old cluster.");
-        lines.AddRange(["", DescribeJoin(first)]);
+        if (UsesJoin)
+        {
+            string moved = addresses.IsEmpty ? "" : "\nFirst put the new addresses into --join and the members' URLs.";
+            return [.. lines, "", $"Next: {DescribeJoin(first)}{moved}"];
+        }
+
+        lines.AddRange(["", $"With --join: {DescribeJoin(first)}"]);
         lines.AddRange(["", $"Without --join: {Hosts} Next:", Start(first, output, []), .. UnsetEndpoints()]);
         lines.AddRange(Add([first], survivors.Best.Cluster.Sorted.Where(member => member.Id != first.Id).Select(addresses.Move)));
         return lines;
     }
 
+    private bool IsListed(DirectoryReport report) => survivors.AllMembers.Any(member => member.Id == report.MemberId);
+
     /// <summary>
     /// Empty members look for their cluster only at the URLs of --join. Those of a standby site list its replicas, but others may
     /// list only the voters.
     /// </summary>
-    private string DescribeJoin(ClusterMember first) => "With --join: put that directory in the place of the old one, and start "
+    private string DescribeJoin(ClusterMember first) => "put that directory in the place of the old one, and start "
         + $"{survivors.NameOf(first.Id)} as usual. Start the others with empty directories."
         + (!survivors.Best.LastKnown.IsLearner ? ""
             : $"\n{survivors.NameOf(first.Id)} was a learner, and is the only voter now. The others find it only if their --join "

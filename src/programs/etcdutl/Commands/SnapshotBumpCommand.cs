@@ -6,8 +6,8 @@ namespace Quorate.Etcdutl.Commands;
 
 /// <summary>
 /// The command "snapshot bump": prints the --bump-revision with which a restore of a snapshot starts where "backup restore" and
-/// "recover" would. No fixed number does, because the cluster may have been recovered since the snapshot. The restore cannot
-/// choose it either: its result must be the same on all hosts, also on those that restore with etcd's tools.
+/// "recover" would. No fixed number does, because the cluster may have been recovered since the snapshot. A restore of several
+/// members cannot choose it either: its result must be the same on all hosts, also on those that restore with etcd's tools.
 /// </summary>
 internal static class SnapshotBumpCommand
 {
@@ -26,8 +26,6 @@ internal static class SnapshotBumpCommand
     public static long BumpFor(string path, TimeSpan timeout)
     {
         (long lastRow, long current) = new DatabaseInspector(path, timeout).ReadRevisions();
-        DateTimeOffset now = DateTimeOffset.UtcNow;
-        DateTimeOffset written = RaisedRevision.TimeOfFile(path == "-" ? null : File.GetLastWriteTimeUtc(path), now);
-        return RaisedRevision.Above(current, written, now) - lastRow;
+        return RaisedRevision.AboveFile(current, path, DateTimeOffset.UtcNow) - lastRow;
     }
 }

@@ -29,12 +29,7 @@ internal static class SnapshotRestoreCommand
         }
 
         FlagSet flags = context.Flags;
-        long bump = flags.Get(RestoreFlags.BumpRevision);
-        if (bump > 0 != flags.Get(RestoreFlags.MarkCompacted))
-        {
-            throw CommandException.BadArguments("--mark-compacted required if --revision-bump > 0");
-        }
-
+        long? bump = ReadBump(flags);
         string path = context.Arguments[0];
         NewCluster cluster = ReadCluster(flags);
         string dataDirectory = flags.Get(RestoreFlags.DataDir) is { Length: > 0 } given ? given
@@ -47,8 +42,57 @@ internal static class SnapshotRestoreCommand
             ("initial-memory-map-size", flags.Get(RestoreFlags.InitialMemoryMapSize)),
         ];
         UtlContext.Log.Info("restoring snapshot", places);
-        SnapshotRestore.Run(path, target, cluster, bump, flags.Get(RestoreFlags.SkipHashCheck), UtlContext.Log);
+        SnapshotRestore.Result result =
+            SnapshotRestore.Run(path, target, cluster, bump, flags.Get(RestoreFlags.SkipHashCheck), UtlContext.Log);
         UtlContext.Log.Info("restored snapshot", places);
+        if (result.Raised is { } raised)
+        {
+            Console.Error.WriteLine($"The revision was raised from {result.Revision} to {raised}, and all before it is marked as "
+                + "compacted, so that clients of the old cluster reload. To read old revisions, restore with --keep-revision.");
+        }
+        else if (bump is null)
+        {
+            Console.Error.WriteLine(DescribeStaleWatchers(flags, path, result));
+        }
+
+        if (result.Unsupported is { } version)
+        {
+            Console.Error.WriteLine(BackupRestore.DescribeUnsupported(version));
+        }
+
         return ExitCodes.Success;
+    }
+
+    /// <summary>Returns null if the flags leave the revision to the restore.</summary>
+    private static long? ReadBump(FlagSet flags)
+    {
+        long bump = flags.Get(RestoreFlags.BumpRevision);
+        bool keepsRevision = flags.Get(RestoreFlags.KeepRevision);
+        if (keepsRevision && bump > 0)
+        {
+            throw CommandException.BadArguments("give --keep-revision or --bump-revision, not both");
+        }
+
+        if (bump > 0 != flags.Get(RestoreFlags.MarkCompacted))
+        {
+            throw CommandException.BadArguments("--mark-compacted required if --revision-bump > 0");
+        }
+
+        return keepsRevision || flags.IsSet(RestoreFlags.BumpRevision) ? bump : null;
+    }
+
+    private static string DescribeStaleWatchers(FlagSet flags, string path, SnapshotRestore.Result result)
+    {
+        string[] command =
+        [
+            "etcdutl", "snapshot", "restore", path,
+            .. flags.ToArguments(flags.All.Except([RestoreFlags.MarkCompacted, RestoreFlags.KeepRevision])),
+            $"--bump-revision={result.BumpByClock}", "--mark-compacted",
+        ];
+        return $"Warning: the cluster goes back to revision {result.Revision}. Clients that watch the old cluster, such as "
+            + "Kubernetes, get no error: until they restart, they keep keys that are gone, and miss later writes.\n"
+            + "To make them reload, delete what this restore has written, and run this command on all hosts instead, with this "
+            + "same number on each. Change only --name, --initial-advertise-peer-urls and the paths:\n"
+            + $"  {ShellCommandText.Format(command)}";
     }
 }

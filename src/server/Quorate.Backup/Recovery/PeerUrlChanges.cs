@@ -10,6 +10,7 @@ namespace Quorate.Backup.Recovery;
 internal sealed class PeerUrlChanges
 {
     private readonly Dictionary<ulong, IReadOnlyList<string>> _peerUrls = [];
+    private readonly List<string> _urlsWithoutTls = [];
 
     /// <exception cref="BackupException">The text is malformed, names an unknown member, or repeats a URL.</exception>
     public PeerUrlChanges(string text, SurvivingMembers survivors)
@@ -21,6 +22,10 @@ internal sealed class PeerUrlChanges
                 ?? throw BackupException.InvalidArgument($"--new-peer-urls: there is no member {GoText.Quote(name)}; the members "
                     + $"are {string.Join(", ", members.Select(each => survivors.NameOf(each.Id)))}");
             _peerUrls[member.Id] = urls;
+            if (member.PeerUrls.Count > 0 && member.PeerUrls.All(url => EtcdUrl.Parse(url).IsTls))
+            {
+                _urlsWithoutTls.AddRange(urls.Where(url => !EtcdUrl.Parse(url).IsTls));
+            }
         }
 
         if (!IsEmpty && members.SelectMany(member => Move(member).PeerUrls).CountBy(url => url)
@@ -31,6 +36,9 @@ internal sealed class PeerUrlChanges
     }
 
     public bool IsEmpty => _peerUrls.Count == 0;
+
+    /// <summary>The new URLs that lack TLS, of members that were reached only with TLS.</summary>
+    public IReadOnlyList<string> UrlsWithoutTls => _urlsWithoutTls;
 
     /// <summary>Returns a member with its new peer URLs. Client URLs on the host of an old peer URL move with it.</summary>
     public ClusterMember Move(ClusterMember member)

@@ -103,14 +103,22 @@ internal static class BackupRestore
         }
 
         progress("making the member's files");
-        RestoredMember.Write(LocalFileSystem.Instance, target.SnapshotDirectory, target.WalDirectory, cluster.MemberId,
-            cluster.Members, plan.RaisedRevision == 0 ? 0 : plan.RaisedRevision - lastRow, (_, _) => { });
+        Version? unsupported = RestoredMember.Write(LocalFileSystem.Instance, target.SnapshotDirectory, target.WalDirectory,
+            cluster.MemberId, cluster.Members, plan.RaisedRevision == 0 ? 0 : plan.RaisedRevision - lastRow, (_, _) => { });
+        if (unsupported is not null)
+        {
+            notes.Add(DescribeUnsupported(unsupported));
+        }
+
         RestoredTerm.Write(target.WalDirectory, plan.Term);
         target.Complete();
         progress("");
         return new Result(start.Revision, time, TokenOf(plan, start, series), notes, metadata.AreAccountsUncertain,
             metadata.GuessedLeases);
     }
+
+    public static string DescribeUnsupported(Version version) =>
+        $"Only Go etcd {version.ToString(2)} starts on the restored data: Quorate does not speak that version.";
 
     private static string TokenOf(RestorePlan plan, BaseSnapshotName start, BackupSeries series) =>
         RestorePointToken.Of(new RestorePlan(plan) { BaseRevision = start.Revision, BaseSegment = start.Number }, series);

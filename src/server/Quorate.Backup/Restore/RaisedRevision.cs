@@ -40,6 +40,11 @@ internal static class RaisedRevision
         return Math.Clamp(sinceSource, least, least + Count(s_longestLead)) + Margin;
     }
 
+    /// <param name="last">The highest revision in a snapshot.</param>
+    /// <param name="path">The snapshot's file; "-" for standard input.</param>
+    public static long AboveFile(long last, string path, DateTimeOffset now) =>
+        Above(last, TimeOfFile(path == "-" ? null : File.GetLastWriteTimeUtc(path), now), now);
+
     /// <summary>
     /// Returns when a file was written, as far as its date can be believed. Copies and archives give files any date, and an early
     /// or future one would start the cluster ahead of the clock. Such a file is taken to be a moment old.

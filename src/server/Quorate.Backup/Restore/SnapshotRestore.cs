@@ -1,10 +1,10 @@
 using System.Security.Cryptography;
 using Quorate.Backup.Archive;
 using Quorate.Diagnostics.Logging;
-using Quorate.Mvcc.Backing;
 using Quorate.Replication.Starting;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
+using Quorate.Storage.Schema;
 
 namespace Quorate.Backup.Restore;
 
@@ -24,45 +24,87 @@ internal static class SnapshotRestore
 
     /// <summary>Writes the files of a member into the target's staging directory, and then moves them into place.</summary>
     /// <param name="path">The snapshot file, which may be a pipe; "-" for standard input.</param>
-    /// <param name="bump">The number to add to the snapshot's revision; 0 to raise neither it nor the term.</param>
+    /// <param name="bump">
+    /// The number to add to the snapshot's revision; 0 to raise neither it nor the term. With null, a cluster of one gets both
+    /// from the clock. A larger one keeps them, because its hosts must get equal results, also with etcd's tools.
+    /// </param>
     /// <param name="skipsCheck">Whether to accept a file whose hash is missing or wrong.</param>
     /// <exception cref="BackupException">The file is missing or damaged, or the bump is too small or too large.</exception>
-    public static void Run(string path, RestoreDirectories target, NewCluster cluster, long bump, bool skipsCheck, EtcdLog log)
+    public static Result Run(string path, RestoreDirectories target, NewCluster cluster, long? bump, bool skipsCheck, EtcdLog log)
     {
         CopyDatabase(path, target.SnapshotDirectory, skipsCheck);
+        string database = $"{target.SnapshotDirectory}/db";
+        Result result;
         try
         {
-            ulong term = bump > 0 ? ChooseTerm($"{target.SnapshotDirectory}/db", bump, log) : 0;
-            RestoredMember.Write(LocalFileSystem.Instance, target.SnapshotDirectory, target.WalDirectory, cluster.MemberId,
-                cluster.Members, bump, log.Info);
+            (long lastRow, long compacted, ulong storedTerm) = ReadPosition(database);
+            DateTimeOffset now = DateTimeOffset.UtcNow;
+            long revision = Math.Max(lastRow, compacted);
+            long byClock = RaisedRevision.AboveFile(revision, path, now);
+            bool usesClock = bump is null && cluster.Members.Count == 1;
+            long added = bump ?? 0;
+            ulong term = 0;
+            if (usesClock)
+            {
+                CheckRoom(revision, byClock);
+                added = byClock - lastRow;
+                term = RestoredTerm.Above(storedTerm, byClock, now);
+            }
+            else if (added > 0)
+            {
+                CheckBump(added, lastRow, compacted, log);
+                term = RestoredTerm.OfSnapshot(storedTerm, lastRow, added);
+            }
+
+            Version? unsupported = RestoredMember.Write(LocalFileSystem.Instance, target.SnapshotDirectory, target.WalDirectory,
+                cluster.MemberId, cluster.Members, added, log.Info, isUnique: usesClock);
             RestoredTerm.Write(target.WalDirectory, term);
+            result = new Result(revision, usesClock ? byClock : null, byClock - lastRow, unsupported);
         }
         catch (BoltException error)
         {
-            throw new BackupException(
-                $"{error.Message.Replace($"{target.SnapshotDirectory}/db", path, StringComparison.Ordinal)}; {Truncated}");
+            throw new BackupException($"{error.Message.Replace(database, path, StringComparison.Ordinal)}; {Truncated}");
         }
 
         target.Complete();
+        return result;
     }
 
-    /// <exception cref="BackupException">The bump is too small or too large.</exception>
-    private static ulong ChooseTerm(string database, long bump, EtcdLog log)
+    private static (long LastRow, long Compacted, ulong Term) ReadPosition(string database)
     {
-        using Backend backend = Backend.Open(LocalFileSystem.Instance, database);
-        using BoltReadTransaction transaction = backend.BeginCopy();
-        long revision = SnapshotSummary.LastRow(transaction), most = HighestRevision - revision;
-        CheckShortfall(bump, revision, SnapshotSummary.Compacted(transaction), log);
-        return bump <= most ? RestoredTerm.OfSnapshot(backend.ConsistentTerm, revision, bump)
-            : throw BackupException.InvalidArgument($"--bump-revision must be at most {most}, or the revision would overflow");
+        // Opening it for writing would read every page, which RestoredMember does anyway.
+        var options = new BoltOptions { ReadOnly = true, InitialMapSize = 0 };
+        using var file = BoltDatabase.Open(LocalFileSystem.Instance, database, options);
+        using BoltReadTransaction transaction = file.BeginRead();
+        ulong term = 0;
+        if (transaction.Bucket(Buckets.Meta) is { } meta && meta.TryGet(MetaKeys.Term, out ReadOnlySpan<byte> stored))
+        {
+            term = MetaKeys.Decode(stored);
+        }
+
+        return (SnapshotSummary.LastRow(transaction), SnapshotSummary.Compacted(transaction), term);
+    }
+
+    private static void CheckRoom(long revision, long raised)
+    {
+        if (raised <= revision || raised > HighestRevision)
+        {
+            throw new BackupException($"the snapshot's revision {revision} is too high to be raised: add --keep-revision");
+        }
     }
 
     /// <summary>
-    /// Warns if the bump, which counts from the last row, raises the revision by less than was asked, and throws if it would not
-    /// raise it at all. That happens if an older release of etcd has compacted the last deletions away.
+    /// Throws if the revision would overflow or not rise at all, and warns if it rises by less than was asked. The bump counts
+    /// from the last row, and an older release of etcd may have compacted the last deletions away.
     /// </summary>
-    private static void CheckShortfall(long bump, long lastRow, long compacted, EtcdLog log)
+    private static void CheckBump(long bump, long lastRow, long compacted, EtcdLog log)
     {
+        long most = HighestRevision - lastRow;
+        if (bump > most)
+        {
+            throw BackupException.InvalidArgument($"--bump-revision must be at most {most}, or the revision would overflow");
+        }
+
         long shortfall = compacted - lastRow;
         if (bump <= shortfall)
         {
@@ -147,4 +189,10 @@ internal static class SnapshotRestore
                 + "or it was copied from a data directory: then use --skip-hash-check");
         }
     }
+
+    /// <param name="Revision">The revision of the snapshot.</param>
+    /// <param name="Raised">The new revision if it came from the clock; otherwise null.</param>
+    /// <param name="BumpByClock">The --bump-revision that leads to the revision from the clock.</param>
+    /// <param name="Unsupported">The version of etcd that the data needs, if Quorate does not start on it.</param>
+    public sealed record Result(long Revision, long? Raised, long BumpByClock, Version? Unsupported);
 }

@@ -24,9 +24,12 @@ internal sealed record DataVersion(Version? Storage, Version? Cluster)
         return new DataVersion(EtcdVersion.ParseMinor(storage), later.Append(cluster).Max());
     }
 
-    /// <summary>Throws a <see cref="BootstrapException"/> if no member starts on a database, whatever its flags.</summary>
-    public static void CheckSupported(Backend backend) =>
-        Of(backend, new ClusterStore(0, backend, maxLearners: 0).View.Version, []).CheckSupported();
+    /// <summary>Returns the version that a database needs if no member starts on it, and otherwise null.</summary>
+    public static Version? FindUnsupported(Backend backend)
+    {
+        DataVersion data = Of(backend, new ClusterStore(0, backend, maxLearners: 0).View.Version, []);
+        return data.IsNewerThan(s_newest) ? new[] { data.Storage, data.Cluster }.Max() : null;
+    }
 
     /// <summary>Throws a <see cref="BootstrapException"/> if no member starts on this data, whatever its flags.</summary>
     public void CheckSupported()

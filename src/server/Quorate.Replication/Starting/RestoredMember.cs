@@ -27,9 +27,14 @@ internal static class RestoredMember
     /// A number to add to the revision, so that existing watchers notice that the store was replaced; 0 adds nothing.
     /// </param>
     /// <param name="tell">Receives log lines about the progress.</param>
-    public static void Write(IFileSystem files, string snapshotDirectory, string walDirectory, ulong own,
+    /// <param name="isUnique">
+    /// Whether no other host restores the same state, because the only member has a revision from the clock. That revision then
+    /// identifies the lineage, which saves hashing every key.
+    /// </param>
+    /// <returns>The version of etcd that the data needs, if Quorate does not start on it; otherwise null.</returns>
+    public static Version? Write(IFileSystem files, string snapshotDirectory, string walDirectory, ulong own,
         IEnumerable<ClusterMember> all, long bump,
-        Action<string, (string Key, object? Value)[]> tell)
+        Action<string, (string Key, object? Value)[]> tell, bool isUnique = false)
     {
         ClusterMember[] members = [.. all.OrderBy(member => member.Id)];
         ulong cluster = MemberIds.OfCluster(members.Select(member => member.Id));
@@ -37,9 +42,10 @@ internal static class RestoredMember
         var state = new ConfState { Voters = [.. members.Select(member => member.Id)] };
         var view = new ClusterView(cluster, members.ToDictionary(member => member.Id, member => member with { Name = "" }),
             new HashSet<ulong>(), null, null);
+        Version? unsupported;
         using (Backend backend = Backend.Open(files, $"{snapshotDirectory}/db"))
         {
-            DataVersion.CheckSupported(backend);
+            unsupported = DataVersion.FindUnsupported(backend);
 
             // Record the snapshot's member ids as the ancestors of the new lineage. Leave out the id that etcd's default flags
             // produce: many unrelated clusters have it, so it would make them look related.
@@ -81,7 +87,10 @@ internal static class RestoredMember
 
             // The digest includes only whether the revision was bumped. The amount is already part of the current revision, which
             // the digest covers.
-            byte[] digest = StateDigest.Of(backend, [.. MetaKeys.Encode(cluster), (byte)Math.Sign(bump)]);
+            byte[] options = [.. MetaKeys.Encode(cluster), (byte)Math.Sign(bump)];
+            byte[] digest = isUnique
+                ? [.. options, .. MetaKeys.Encode((ulong)LastRow(backend))]
+                : StateDigest.Of(backend, options);
             new LineageFile(files, DurableDirectories.ParentOf(snapshotDirectory))
                 .Write(Lineage.Restored(digest) with { Ancestors = ancestors });
         }
@@ -95,6 +104,7 @@ internal static class RestoredMember
         new SnapshotFiles(files, snapshotDirectory)
             .Save(new Snapshot(new SnapshotMetadata(count, 1, state), V2Membership.Of(view).ToJson()));
         log.SaveSnapshot(new WalSnapshot(count, 1, state));
+        return unsupported;
     }
 
     /// <summary>Makes a higher revision the current one, and marks all earlier ones as compacted.</summary>

@@ -56,8 +56,9 @@ public sealed class PatroniTests
     private static async Task RestoreAsync(TestCluster cluster, ManualShell shell)
     {
         await shell.RunAsync(ManualShell.Block("backups.md", "Take a snapshot"));
-        string[] blocks = ManualShell.Blocks("restore.md", "From a snapshot", "package");
-        string restore = await shell.RunAsync(blocks[0]) + blocks[1];
+        string bump = (await shell.RunAsync("etcdutl snapshot bump backup.db")).Trim();
+        string restore = ManualShell.Block("restore.md", "From a snapshot", "package")
+            + $" --bump-revision {bump} --mark-compacted";
         await Task.WhenAll(cluster.Members.Select(member => member.KillAsync()));
         foreach (ClusterMember member in cluster.Members)
         {

@@ -10,6 +10,8 @@ public sealed class EtcdutlTests(OneMember member) : IClassFixture<OneMember>
     [InlineData("snap stat /none.db", 1, "Error: stat /none.db: no such file or directory\n")]
     [InlineData("snapshot restore", 128, "Error: snapshot restore requires exactly one argument\n")]
     [InlineData("snapshot restore x --bump-revision 10", 128, "Error: --mark-compacted required if --revision-bump > 0\n")]
+    [InlineData("snapshot restore x --bump-revision 10 --mark-compacted --keep-revision", 128,
+        "Error: give --keep-revision or --bump-revision, not both\n")]
     [InlineData("snapshot restore x --name zz", 1,
     "Error: couldn't find local name \"zz\" in the initial cluster configuration\n")]
     [InlineData("hashkv", 1, "Error: accepts 1 arg(s), received 0\n")]

@@ -9,7 +9,9 @@ namespace Quorate.EndToEnd.Tests.CommandLines;
 /// </summary>
 public sealed partial class SameOfflineOutput
 {
-    private const string Restore = "snapshot restore s.db --data-dir r ";
+    /// <summary>Without a bump, Quorate raises the revision of a single member, and warns for several.</summary>
+    private const string AsInGo = " --bump-revision=0";
+    private const string Restore = $"snapshot restore s.db --data-dir r{AsInGo} ";
     private const string Url = "http://127.0.0.1:1";
 
     private static readonly string[] s_lines =
@@ -35,8 +37,8 @@ public sealed partial class SameOfflineOutput
         Restore + "--initial-advertise-peer-urls ''", Restore + "--initial-advertise-peer-urls http://localhost",
         Restore + "--initial-advertise-peer-urls http://localhost:2380/x",
         "snapshot restore s.db --data-dir .", "snapshot restore s.db --data-dir text", "snapshot restore nohash.db --data-dir r",
-        "snapshot restore nohash.db --data-dir r --skip-hash-check", "snapshot restore wrong.db --data-dir r",
-        "snapshot restore wrong.db --data-dir r --skip-hash-check", "snapshot restore none.db --data-dir r",
+        "snapshot restore nohash.db --data-dir r --skip-hash-check" + AsInGo, "snapshot restore wrong.db --data-dir r",
+        "snapshot restore wrong.db --data-dir r --skip-hash-check" + AsInGo, "snapshot restore none.db --data-dir r",
         "snapshot restore . --data-dir r", "snapshot restore --data-dir r", "snapshot restore a b --data-dir r", "defrag", "foo",
         "snap stat s.db --foo", "version extra -w foo",
     ];

@@ -50,7 +50,7 @@ public sealed class PackageLifeCycleTests : IAsyncLifetime
         _members.Remove(fifth);
         await CheckAsync("shrunk");
 
-        string restore = string.Join('\n', ManualShell.Blocks("restore.md", "From a snapshot", "package"));
+        string restore = ManualShell.Block("restore.md", "From a snapshot", "package");
         string swap = ManualShell.Block("restore.md", "2. Swap the data directories", "package");
         await second.ShellAsync($"etcdctl get shrunk; etcdctl snapshot save backup.db; etcdctl put mistake ''\n{restore}");
         await Task.WhenAll(_members.Select(member => member.ShellAsync(swap)));
@@ -61,7 +61,8 @@ public sealed class PackageLifeCycleTests : IAsyncLifetime
         await Task.WhenAll(second.StartAsync(), third.StartAsync());
         const string Page = "runbooks/lost-quorum.md";
         Assert.Contains("the quorum is lost", await first.ShellAsync(ManualShell.Block(Page, "2. Choose a survivor", "package")));
-        await first.ShellAsync(ManualShell.Block(Page, "3. Make it a cluster of one", "package"));
+        Assert.DoesNotContain("member add",
+            await first.ShellAsync(ManualShell.Block(Page, "3. Make it a cluster of one", "package")));
         await CheckAsync("recovered");
     }
 

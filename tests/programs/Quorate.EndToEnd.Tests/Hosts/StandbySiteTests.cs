@@ -20,7 +20,7 @@ public sealed class StandbySiteTests : IAsyncLifetime
     private PackagedMember[] _b = [];
     private long _token;
 
-    private static string Empty => ManualShell.Blocks(Page, "4. Add the other two", "package")[0];
+    private static string Empty => ManualShell.Block("runbooks/lost-member.md", "Rejoin at the same address", "package");
 
     private static string[] GoEtcdctl =>
         [Comparison.GoEtcdctl, $"--endpoints={Endpoints}", "--cacert=app/ca.crt", "--cert=app/client.crt",
@@ -104,13 +104,14 @@ public sealed class StandbySiteTests : IAsyncLifetime
 
     private async Task FailOverAsync()
     {
-        string find = ManualShell.Block(Page, "2. Find the replica with the most data", "package");
+        const string Runbook = "runbooks/lost-quorum.md";
+        string find = ManualShell.Block(Runbook, "2. Choose a survivor", "package");
         Assert.All(await Task.WhenAll(_b.Select(member => member.ShellAsync(find))),
             report => Assert.Matches(@"^.*log up to entry \d+ of term \d+", report));
-        await _b[0].ShellAsync(ManualShell.Block(Page, "3. Make it the cluster", "package"));
+        await _b[0].ShellAsync(ManualShell.Block(Runbook, "3. Make it a cluster of one", "package"));
         await Task.WhenAll(_b[1..].Select(member => member.ShellAsync(Empty)));
         await AwaitRolesAsync(voters: 1, replicas: 2, _b[0]);
-        await _b[0].ShellAsync(ManualShell.Blocks(Page, "4. Add the other two", "package")[1]);
+        await _b[0].ShellAsync(ManualShell.Block(Page, "3. Add the other two", "package"));
         await AwaitRolesAsync(voters: 3, replicas: 0, _b[0]);
     }
 

@@ -167,7 +167,7 @@ public sealed class RecoveryTests : IAsyncDisposable
 
         await member.KillAsync();
         var shell = new ManualShell(_cluster!, _folder);
-        await shell.RunAsync(string.Join('\n', ManualShell.Blocks("restore.md", "From a snapshot", "package")));
+        await shell.RunAsync(ManualShell.Block("restore.md", "From a snapshot", "package"));
         shell.PutInPlace("restored", member);
         member.Restart();
         Assert.InRange(await RevisionAsync(member), recovered + 1, long.MaxValue);

@@ -60,7 +60,7 @@ public sealed class SecretLifeCycleTests : IAsyncDisposable
         await backup.HasAsync(load.Acknowledged.Values.Max());
         await backup.Program!.StopAsync();
         await WipeAllAsync();
-        await RestoreAsync(load, "snapshot", "restore", snapshot, "--bump-revision=1000000000", "--mark-compacted");
+        await RestoreAsync(load, "snapshot", "restore", snapshot);
         await RestoreAsync(load, "backup", "restore", backup.Folder);
 
         Assert.Equal(["cluster.secret", "m1.secret", "m2.secret", "m3.secret"], _keys.FindIn(_cluster.Folder));
