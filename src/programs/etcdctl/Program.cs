@@ -1,6 +1,7 @@
 using System.Collections;
 using Quorate.CommandLine;
 using Quorate.Etcdctl;
+using Quorate.Etcdctl.ChildProcesses;
 
 if (args is [CommandGuard.Argument, string grace])
 {

@@ -1,6 +1,6 @@
 using System.Globalization;
 using Quorate.Client;
-using Quorate.CommandLine;
+using Quorate.Etcdctl.ChildProcesses;
 using Quorate.Etcdctl.Commands;
 using Quorate.Testing;
 

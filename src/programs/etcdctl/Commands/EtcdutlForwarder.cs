@@ -1,4 +1,5 @@
 using Quorate.CommandLine;
+using Quorate.Etcdctl.ChildProcesses;
 
 namespace Quorate.Etcdctl.Commands;
 

@@ -4,6 +4,7 @@ using Quorate.Client;
 using Quorate.Client.Leasing;
 using Quorate.CommandLine;
 using Quorate.Diagnostics.Supervision;
+using Quorate.Etcdctl.ChildProcesses;
 using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;
 

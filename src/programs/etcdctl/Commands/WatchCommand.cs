@@ -1,6 +1,7 @@
 using Google.Protobuf;
 using Quorate.Client;
 using Quorate.CommandLine;
+using Quorate.Etcdctl.ChildProcesses;
 using Quorate.Etcdctl.Output;
 using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;

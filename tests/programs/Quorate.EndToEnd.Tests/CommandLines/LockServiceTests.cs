@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Text.RegularExpressions;
-using Quorate.CommandLine;
 using Quorate.EndToEnd.Tests.Processes;
+using Quorate.Etcdctl.ChildProcesses;
 
 namespace Quorate.EndToEnd.Tests.CommandLines;
 

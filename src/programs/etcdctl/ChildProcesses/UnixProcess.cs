@@ -1,7 +1,8 @@
 using System.Collections;
 using System.Runtime.InteropServices;
+using Quorate.CommandLine;
 
-namespace Quorate.CommandLine;
+namespace Quorate.Etcdctl.ChildProcesses;
 
 /// <summary>The calls of the C library that start, signal and wait for a process.</summary>
 internal static partial class UnixProcess

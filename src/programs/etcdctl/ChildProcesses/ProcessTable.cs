@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
 
-namespace Quorate.CommandLine;
+namespace Quorate.Etcdctl.ChildProcesses;
 
 /// <summary>Tells which running process is whose child: on Linux from a snapshot of /proc, and on macOS from libproc.</summary>
 internal sealed partial class ProcessTable

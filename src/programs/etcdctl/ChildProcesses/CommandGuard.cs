@@ -1,9 +1,10 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
+using Quorate.CommandLine;
 using Quorate.Diagnostics.Supervision;
 
-namespace Quorate.CommandLine;
+namespace Quorate.Etcdctl.ChildProcesses;
 
 /// <summary>
 /// A second process of this program, which ends a command and its descendants if the first process dies, even by SIGKILL. It

@@ -1,6 +1,6 @@
 using System.Diagnostics;
 
-namespace Quorate.CommandLine;
+namespace Quorate.Etcdctl.ChildProcesses;
 
 /// <summary>
 /// Ends Unix processes together with their descendants, because a shell passes no signal on to the step that it runs. A process

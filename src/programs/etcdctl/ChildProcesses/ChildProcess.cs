@@ -1,8 +1,9 @@
 using System.Runtime.InteropServices;
+using Quorate.CommandLine;
 using Quorate.Diagnostics.Processes;
 using Quorate.Diagnostics.Supervision;
 
-namespace Quorate.CommandLine;
+namespace Quorate.Etcdctl.ChildProcesses;
 
 /// <summary>
 /// Runs a command as a shell does. On Unix, unlike .NET's Process, it distinguishes the exit code 137 from an end by SIGKILL, and

@@ -1,7 +1,8 @@
 using System.Globalization;
 using System.Runtime.Versioning;
+using Quorate.Etcdctl.ChildProcesses;
 
-namespace Quorate.CommandLine.Tests;
+namespace Quorate.Tools.Tests;
 
 /// <summary>How a script and the step that it runs are stopped.</summary>
 [NotOnWindows]

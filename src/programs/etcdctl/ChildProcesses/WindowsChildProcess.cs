@@ -1,8 +1,9 @@
 using System.ComponentModel;
 using System.Diagnostics;
+using Quorate.CommandLine;
 using Quorate.Diagnostics.Processes;
 
-namespace Quorate.CommandLine;
+namespace Quorate.Etcdctl.ChildProcesses;
 
 /// <summary>What <see cref="ChildProcess"/> does on Windows, which has neither signals nor a way to replace a process.</summary>
 internal static class WindowsChildProcess

@@ -1,4 +1,4 @@
-namespace Quorate.CommandLine;
+namespace Quorate.Etcdctl.ChildProcesses;
 
 /// <summary>When a command is ended, together with its descendants.</summary>
 /// <param name="Grace">The time between SIGTERM and SIGKILL.</param>
