@@ -20,6 +20,7 @@ internal static class ProgramHost
 
         StandardStreams.EnsureOpen();
         InheritedSignals.Prepare();
+        JobControl.LeaveTerminalAlone();
         Pid1SignalHandler.ExitOnUnhandledSignals();
         if (!SystemLibraries.AreFound())
         {

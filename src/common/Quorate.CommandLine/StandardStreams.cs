@@ -47,6 +47,14 @@ internal static partial class StandardStreams
         ProcessRestarter.Restart();
     }
 
+    /// <summary>
+    /// Opens standard input. On Unix it uses the file descriptor directly, because .NET's own stream would change the modes of a
+    /// terminal, and echo what is typed, including passwords.
+    /// </summary>
+    public static Stream OpenInput() => OperatingSystem.IsMacOS() || File.Exists("/proc/self/fd/0")
+        ? new FileStream(Console.OpenStandardInputHandle(), FileAccess.Read, bufferSize: 0)
+        : Console.OpenStandardInput();
+
     [LibraryImport("libc", EntryPoint = "fcntl")]
     private static partial int Control(int file, int command);
 

@@ -9,7 +9,6 @@ namespace Quorate.CommandLine;
 /// </summary>
 internal static partial class UnusedSignals
 {
-    private const int Default = 0;
     private const int Ignore = 1;
     private const int Last = 64;
 
@@ -20,7 +19,7 @@ internal static partial class UnusedSignals
     private static readonly HashSet<int> s_used = [1, 2, 3, 4, 5, 6, 7, 8, 9, 11, 13, 15, 17, 18, 19, 20, 21, 22, 23, 28,
         31, 32, 33];
 
-    /// <summary>The signals that <see cref="IgnoreAll"/> has changed. Child processes must get the default back.</summary>
+    /// <summary>The signals that <see cref="IgnoreAll"/> ignores. Child processes get the default action, as in Go.</summary>
     internal static List<int> Ignored { get; } = [];
 
     /// <summary>
@@ -42,8 +41,9 @@ internal static partial class UnusedSignals
             CultureInfo.InvariantCulture);
         for (int number = 1; number <= Last; number++)
         {
-            if (!s_used.Contains(number) && (handled >> (number - 1) & 1) == 0 && Handle(number, Ignore) == Default)
+            if (!s_used.Contains(number) && (handled >> (number - 1) & 1) == 0)
             {
+                _ = Handle(number, Ignore);
                 Ignored.Add(number);
             }
         }

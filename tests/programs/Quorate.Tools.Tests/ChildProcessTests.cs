@@ -63,7 +63,7 @@ public sealed class ChildProcessTests : IDisposable
         File.WriteAllText(Marker, "echo a script without its first line\n");
         File.SetUnixFileMode(Marker, mode);
 
-        (_, string? fault) = ChildProcess.Run([Marker], new Dictionary<string, string>(), hasInput: false);
+        (_, string? fault) = ChildProcess.Run([Marker], new Dictionary<string, string>());
 
         Assert.Equal($"fork/exec {Marker}: {reason}", fault);
     }

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
 using Quorate.CommandLine;
 using Quorate.Diagnostics.Processes;
 using Quorate.Diagnostics.Supervision;
@@ -21,23 +22,22 @@ internal static class ChildProcess
         "broken pipe", "alarm clock", "terminated",
     ];
 
-    /// <summary>Runs a command until it ends. The command writes to this process's standard output and error.</summary>
+    /// <summary>Runs a command with an empty input until it ends. It shares this process's standard output and error.</summary>
     /// <param name="words">The program, which is searched in PATH, and its arguments.</param>
     /// <param name="environment">Environment variables in addition to those of this process.</param>
-    /// <param name="hasInput">Whether the command reads this process's standard input. If false, its input is empty.</param>
     /// <returns>
     /// The exit code, and null or an error message in the wording of Go's tools: "exit status 3", "signal: killed" (code 255), or
     /// the reason why the command could not be started (code 1).
     /// </returns>
-    public static (int Code, string? Fault) Run(IReadOnlyList<string> words, IReadOnlyDictionary<string, string> environment,
-        bool hasInput)
+    public static (int Code, string? Fault) Run(IReadOnlyList<string> words, IReadOnlyDictionary<string, string> environment)
     {
+        using SafeFileHandle input = File.OpenNullHandle();
         if (OperatingSystem.IsWindows())
         {
-            return WindowsChildProcess.Run(words, environment, hasInput, CancellationToken.None);
+            return WindowsChildProcess.Run(words, environment, input, CancellationToken.None);
         }
 
-        return Start(words, environment, hasInput, out int process) is { } fault ? (ExitCodes.Error, fault)
+        return Start(words, environment, input, out int process) is { } fault ? (ExitCodes.Error, fault)
             : Wait(process, reapsOthers: false, out _);
     }
 
@@ -50,18 +50,19 @@ internal static class ChildProcess
     {
         if (OperatingSystem.IsWindows())
         {
-            return await Task.Run(() => WindowsChildProcess.Run(words, environment, hasInput: true, rules.Kill))
+            return await Task.Run(() => WindowsChildProcess.Run(words, environment, input: null, rules.Kill))
                 .ConfigureAwait(false);
         }
 
         bool adopts = ProcessWatchdog.OwnsProcess && ProcessTable.TryAdoptOrphans();
         using CommandGuard? guard = rules.IsGuarded ? CommandGuard.TryStart(rules.Grace) : null;
-        if (Start(words, environment, hasInput: true, out int process) is { } fault)
+        if (Start(words, environment, input: null, out int process) is { } fault)
         {
             return (ExitCodes.Error, fault);
         }
 
         guard?.Track([process]);
+        using GroupSignalDetector? detector = GroupSignalDetector.TryStart();
         var tree = new ProcessTree([process], guard is null ? null : guard.Track)
         {
             AdoptedSince = adopts ? ProcessTable.StartOf(process) : null,
@@ -75,7 +76,8 @@ internal static class ChildProcess
         // is still shutting down. So that end counts as a stop too.
         if (stop.IsCancellationRequested || signal == UnixProcess.Terminate)
         {
-            await tree.EndAsync(rules.Grace, rules.Kill).ConfigureAwait(false);
+            bool hasGroupSignal = detector is not null && await detector.DetectAsync(rules.Kill).ConfigureAwait(false);
+            await tree.EndAsync(rules.Grace, hasGroupSignal, rules.Kill).ConfigureAwait(false);
         }
 
         return await exit.ConfigureAwait(false);
@@ -99,15 +101,15 @@ internal static class ChildProcess
     }
 
     /// <summary>Returns null, or why the command could not be started.</summary>
-    private static string? Start(IReadOnlyList<string> words, IReadOnlyDictionary<string, string> environment, bool hasInput,
-        out int process)
+    private static string? Start(IReadOnlyList<string> words, IReadOnlyDictionary<string, string> environment,
+        SafeFileHandle? input, out int process)
     {
         if (ProcessWatchdog.OwnsProcess)
         {
             InheritedSignals.KeepChildStatus();
         }
 
-        int error = UnixProcess.Start(words, environment, hasInput ? 0 : null, isDetached: false, out process);
+        int error = UnixProcess.Start(words, environment, input, out process);
         if (error == 0)
         {
             return null;

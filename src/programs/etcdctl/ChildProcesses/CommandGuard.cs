@@ -1,6 +1,4 @@
 using System.Globalization;
-using System.Runtime.InteropServices;
-using Microsoft.Win32.SafeHandles;
 using Quorate.CommandLine;
 using Quorate.Diagnostics.Supervision;
 
@@ -14,12 +12,10 @@ namespace Quorate.Etcdctl.ChildProcesses;
 /// <remarks>
 /// The pipe carries 32-bit numbers, each written atomically: an ID when a process is found, and its negative when it has ended.
 /// </remarks>
-internal sealed partial class CommandGuard(int process, FileStream pipe) : IDisposable
+internal sealed class CommandGuard(HelperProcess helper) : IDisposable
 {
     /// <summary>The first argument of the guard's process. The program must pass the second one to <see cref="Run"/>.</summary>
     public const string Argument = "--guard-command";
-
-    private const int CloseOnExecute = 0x80000;
 
     private IReadOnlyList<int> _tracked = [];
 
@@ -34,34 +30,28 @@ internal sealed partial class CommandGuard(int process, FileStream pipe) : IDisp
             return null;
         }
 
-        Span<int> ends = stackalloc int[2];
-        if (CreatePipe(ends, CloseOnExecute) != 0)
-        {
-            return Warn(Marshal.GetLastPInvokeError());
-        }
-
-        using var reader = new SafeFileHandle(ends[0], ownsHandle: true);
-        var writer = new FileStream(new SafeFileHandle(ends[1], ownsHandle: true), FileAccess.Write, bufferSize: 0);
-
         // The link works even if an upgrade has replaced the file. It also gives the guard another name, so that it survives if
         // all processes of this program are killed by name. With diagnostics, .NET would leave files behind when it is killed.
         string[] assembly = Path.GetFileName(Environment.ProcessPath) == "dotnet" ? [Environment.GetCommandLineArgs()[0]] : [];
-        int error = UnixProcess.Start(["/proc/self/exe", .. assembly, Argument, grace.ToString()],
-            new Dictionary<string, string> { ["DOTNET_EnableDiagnostics"] = "0" }, ends[0], isDetached: true, out int process);
-        if (error != 0)
+        try
         {
-            writer.Dispose();
-            return Warn(error);
+            // A session of its own keeps the guard alive if the whole process group is killed.
+            return new CommandGuard(HelperProcess.Start(["/proc/self/exe", .. assembly, Argument, grace.ToString()],
+                new Dictionary<string, string> { ["DOTNET_EnableDiagnostics"] = "0" }, hasOwnSession: true));
         }
-
-        return new CommandGuard(process, writer);
+        catch (IOException error)
+        {
+            Console.Error.WriteLine("Warning: if this process is killed, its command will continue, because no second process "
+                + $"could be started to guard it: {error.Message}");
+            return null;
+        }
     }
 
     /// <summary>The guard's process. Returns its exit code.</summary>
     public static int Run(string grace)
     {
         List<int> processes = [];
-        using var input = new FileStream(new SafeFileHandle(0, ownsHandle: false), FileAccess.Read);
+        using var input = new FileStream(Console.OpenStandardInputHandle(), FileAccess.Read);
         Span<byte> number = stackalloc byte[sizeof(int)];
         while (input.ReadAtLeast(number, number.Length, throwOnEndOfStream: false) == number.Length)
         {
@@ -76,8 +66,8 @@ internal sealed partial class CommandGuard(int process, FileStream pipe) : IDisp
             }
         }
 
-        new ProcessTree(processes).EndAsync(TimeSpan.Parse(grace, CultureInfo.InvariantCulture), new(canceled: true))
-            .GetAwaiter().GetResult();
+        new ProcessTree(processes).EndAsync(TimeSpan.Parse(grace, CultureInfo.InvariantCulture), hasGroupSignal: false,
+            new(canceled: true)).GetAwaiter().GetResult();
         return ExitCodes.Success;
     }
 
@@ -88,7 +78,7 @@ internal sealed partial class CommandGuard(int process, FileStream pipe) : IDisp
         {
             foreach (int number in running.Except(_tracked).Concat(_tracked.Except(running).Select(id => -id)))
             {
-                pipe.Write(BitConverter.GetBytes(number));
+                helper.Write(BitConverter.GetBytes(number));
             }
         }
         catch (IOException)
@@ -100,19 +90,5 @@ internal sealed partial class CommandGuard(int process, FileStream pipe) : IDisp
     }
 
     /// <summary>Ends the guard, and leaves the command's processes alone.</summary>
-    public void Dispose()
-    {
-        UnixProcess.KillChild(process);
-        pipe.Dispose();
-    }
-
-    private static CommandGuard? Warn(int error)
-    {
-        Console.Error.WriteLine("Warning: if this process is killed, its command will continue, because no second process "
-            + $"could be started to guard it: {Marshal.GetPInvokeErrorMessage(error)}");
-        return null;
-    }
-
-    [LibraryImport("libc", EntryPoint = "pipe2", SetLastError = true)]
-    private static partial int CreatePipe(Span<int> ends, int flags);
+    public void Dispose() => helper.Dispose();
 }

@@ -20,6 +20,10 @@ internal sealed partial class ProcessTable
     /// <summary>When a process was started, in clock ticks since the boot; null if that is unknown.</summary>
     public static long? StartOf(int process) => Read(process)?.Start;
 
+    /// <summary>Whether a process has got a signal that it blocks. False if that is unknown.</summary>
+    public static bool IsPending(int process, int signal) => ReadFile(process, "status").Split("\nShdPnd:\t") is [_, string rest]
+        && (ulong.Parse(rest.Split('\n')[0], NumberStyles.HexNumber, CultureInfo.InvariantCulture) >> (signal - 1) & 1) != 0;
+
     /// <summary>On Linux, makes this process the parent of its descendants whose own parent ends. It must reap them.</summary>
     public static bool TryAdoptOrphans() => OperatingSystem.IsLinux() && Control(SetChildSubreaper, 1, 0, 0, 0) == 0;
 
@@ -44,18 +48,24 @@ internal sealed partial class ProcessTable
 
     private static Entry? Read(int process)
     {
+        // The line is "ID (NAME) STATE PARENT ...", and the name may contain anything. Fields are numbered as in proc(5).
+        // A process whose first thread has ended has the state of a zombie, even while its other threads run.
+        string[] fields = ReadFile(process, "stat").Split(") ")[^1].Split(' ');
+        long Field(int number) => long.Parse(fields[number - 3], CultureInfo.InvariantCulture);
+        return fields.Length < 20 ? null : new Entry(process, Parent: (int)Field(4), Session: (int)Field(6), Start: Field(22),
+            HasEnded: fields[0] is "Z" or "X" && Field(20) <= 1);
+    }
+
+    /// <summary>Returns an empty text if the file cannot be read, as after the end of the process.</summary>
+    private static string ReadFile(int process, string name)
+    {
         try
         {
-            // The line is "ID (NAME) STATE PARENT ...", and the name may contain anything. Fields are numbered as in proc(5).
-            // A process whose first thread has ended has the state of a zombie, even while its other threads run.
-            string[] fields = HasProc ? File.ReadAllText($"/proc/{process}/stat").Split(") ")[^1].Split(' ') : [];
-            long Field(int number) => long.Parse(fields[number - 3], CultureInfo.InvariantCulture);
-            return fields.Length < 20 ? null : new Entry(process, Parent: (int)Field(4), Session: (int)Field(6), Start: Field(22),
-                HasEnded: fields[0] is "Z" or "X" && Field(20) <= 1);
+            return HasProc ? File.ReadAllText($"/proc/{process}/{name}") : "";
         }
         catch (Exception error) when (error is IOException or UnauthorizedAccessException)
         {
-            return null;
+            return "";
         }
     }
 

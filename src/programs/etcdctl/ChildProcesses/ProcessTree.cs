@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Quorate.CommandLine;
 
 namespace Quorate.Etcdctl.ChildProcesses;
 
@@ -20,23 +21,38 @@ internal sealed class ProcessTree(IEnumerable<int> roots, Action<IReadOnlyList<i
     /// <summary>
     /// Sends SIGTERM, and waits until the processes have ended. Those that they start to clean up are only waited for.
     /// </summary>
+    /// <param name="hasGroupSignal">
+    /// Whether the process group of this process has got SIGTERM already. A second one would end a shell's clean-up, which may
+    /// have steps in other groups too. So SIGTERM is sent only to the processes that remain when those in this group have ended.
+    /// </param>
     /// <param name="kill">Starts the grace period. Processes that outlast it get SIGKILL, and are not waited for.</param>
-    public async Task EndAsync(TimeSpan grace, CancellationToken kill)
+    public async Task EndAsync(TimeSpan grace, bool hasGroupSignal, CancellationToken kill)
     {
         using var expired = new CancellationTokenSource();
         using CancellationTokenRegistration killing = kill.Register(() => expired.CancelAfter(grace));
-        long start = Stopwatch.GetTimestamp();
         Search();
+        await WaitWhileAnyAsync(process => hasGroupSignal && UnixProcess.IsInOwnGroup(process), expired.Token)
+            .ConfigureAwait(false);
         _processes.ForEach(process => UnixProcess.Signal(process, UnixProcess.Terminate));
-        while (_processes.Count > 0 && !expired.IsCancellationRequested)
+        await WaitWhileAnyAsync(_ => true, expired.Token).ConfigureAwait(false);
+        _processes.ForEach(process => UnixProcess.Signal(process, UnixProcess.Kill));
+        foreach (int process in _processes.Where(UnixProcess.IsProtected))
+        {
+            string line = $"Error: process {process} continues without the lock, because etcdctl may not signal it";
+            ProgramHost.TryConsole(() => Console.Error.WriteLine(line));
+        }
+    }
+
+    private async Task WaitWhileAnyAsync(Predicate<int> isAwaited, CancellationToken expired)
+    {
+        long start = Stopwatch.GetTimestamp();
+        while (_processes.Exists(isAwaited) && !expired.IsCancellationRequested)
         {
             // On Linux, a search reads a file for each process of the machine, so a long wait searches less often.
             long pause = Math.Clamp(Stopwatch.GetElapsedTime(start).Ticks / 10, s_shortestPause.Ticks, s_longestPause.Ticks);
-            await Task.Delay(TimeSpan.FromTicks(pause), expired.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Task.Delay(TimeSpan.FromTicks(pause), expired).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             Search();
         }
-
-        _processes.ForEach(process => UnixProcess.Signal(process, UnixProcess.Kill));
     }
 
     /// <summary>

@@ -4,7 +4,8 @@ namespace Quorate.Etcdctl.ChildProcesses;
 /// <param name="Grace">The time between SIGTERM and SIGKILL.</param>
 /// <param name="IsGuarded">Whether the death of this process acts like <paramref name="Kill"/>. Only Linux does that.</param>
 /// <param name="Terminate">
-/// Sends SIGTERM, and leaves the processes as much time as they need. It does nothing on Windows, which tells them itself.
+/// Sends SIGTERM where it has not arrived already, and leaves the processes as much time as they need. It does nothing on
+/// Windows, which tells them itself.
 /// </param>
 /// <param name="Kill">
 /// Sends SIGTERM unless that was done, and SIGKILL after the grace period. Windows ends the processes at once.

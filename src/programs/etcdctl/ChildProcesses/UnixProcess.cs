@@ -1,5 +1,5 @@
-using System.Collections;
 using System.Runtime.InteropServices;
+using Microsoft.Win32.SafeHandles;
 using Quorate.CommandLine;
 
 namespace Quorate.Etcdctl.ChildProcesses;
@@ -27,26 +27,21 @@ internal static partial class UnixProcess
     /// <summary>The size in bytes reserved for each of the C library's structures; larger than on any system.</summary>
     private const int StructureSize = 1024;
 
+    /// <summary>SIGTSTP, SIGTTIN and SIGTTOU.</summary>
+    private static readonly int[] s_jobStopsOnLinux = [20, 21, 22];
+
     /// <summary>Starts a program, which writes to this process's standard output and error.</summary>
     /// <param name="words">The program, which is searched in PATH, and its arguments.</param>
     /// <param name="environment">Environment variables in addition to those of this process.</param>
-    /// <param name="input">The file descriptor that becomes its standard input; null for an empty input.</param>
-    /// <param name="isDetached">
-    /// Only on Linux: gives it a session of its own, and blocks the signals that may be sent to all processes of a service.
-    /// </param>
+    /// <param name="input">Its standard input; null for that of this process.</param>
+    /// <param name="blocksSignals">Only on Linux: blocks the standard signals, except those that stop a job.</param>
+    /// <param name="hasOwnSession">Only on Linux: gives it a session of its own.</param>
     /// <returns>The number of the error, or 0.</returns>
-    public static unsafe int Start(IReadOnlyList<string> words, IReadOnlyDictionary<string, string> environment, int? input,
-        bool isDetached, out int process)
+    public static unsafe int Start(IReadOnlyList<string> words, IReadOnlyDictionary<string, string> environment,
+        SafeFileHandle? input, out int process, bool blocksSignals = false, bool hasOwnSession = false)
     {
-        Dictionary<string, string> all = Environment.GetEnvironmentVariables().Cast<DictionaryEntry>()
-            .ToDictionary(entry => (string)entry.Key, entry => (string?)entry.Value ?? "");
-        foreach ((string name, string value) in environment)
-        {
-            all[name] = value;
-        }
-
         using var arguments = new NativeStrings(words);
-        using var variables = new NativeStrings([.. all.Select(pair => $"{pair.Key}={pair.Value}")]);
+        using var added = new NativeStrings([.. environment.Select(pair => $"{pair.Key}={pair.Value}")]);
         byte* attributes = stackalloc byte[StructureSize], signals = stackalloc byte[StructureSize],
             files = stackalloc byte[StructureSize];
         _ = InitializeAttributes(attributes);
@@ -54,15 +49,16 @@ internal static partial class UnixProcess
 
         // Children inherit ignored signals, such as SIGPIPE from .NET and SIGQUIT from a script, and blocked ones. Commands rely
         // on the default actions, so restore those in the child.
-        _ = SetSignalMask(attributes, Fill(signals, isDetached ? Enumerable.Range(1, StandardSignals) : []));
+        _ = SetSignalMask(attributes,
+            Fill(signals, blocksSignals ? Enumerable.Range(1, StandardSignals).Except(s_jobStopsOnLinux) : []));
         _ = SetDefaults(attributes, Fill(signals, [Quit, BrokenPipe, .. UnusedSignals.Ignored]));
-        _ = SetFlags(attributes, (short)(SetDefaultActions | SetMask | (isDetached ? SetSessionOnLinux : 0)));
-        if (input is not 0)
+        _ = SetFlags(attributes, (short)(SetDefaultActions | SetMask | (hasOwnSession ? SetSessionOnLinux : 0)));
+        if (input is not null)
         {
-            _ = input is { } file ? DuplicateFile(files, file, 0) : OpenFile(files, 0, "/dev/null", 0, 0);
+            _ = DuplicateFile(files, (int)input.DangerousGetHandle(), 0);
         }
 
-        int error = Spawn(out process, arguments.First, files, attributes, arguments.Pointer, variables.Pointer);
+        int error = Spawn(out process, arguments.First, files, attributes, arguments.Pointer, EnvironmentWith(added));
         _ = DestroyFiles(files);
         _ = DestroyAttributes(attributes);
         return error;
@@ -79,8 +75,14 @@ internal static partial class UnixProcess
     /// <summary>Sends a signal, unless the process has ended or belongs to another user.</summary>
     public static void Signal(int process, int signal) => _ = Send(process, signal);
 
+    /// <summary>Whether a process exists that this one may not signal, because it belongs to another user.</summary>
+    public static bool IsProtected(int process) => Send(process, Probe) != 0 && Marshal.GetLastPInvokeError() == NotPermitted;
+
+    /// <summary>Whether a process is in the process group of this one.</summary>
+    public static bool IsInOwnGroup(int process) => GroupOf(process) == GroupOf(0);
+
     /// <summary>Whether a process of any user has this ID. It may be a zombie.</summary>
-    public static bool Exists(int process) => Send(process, Probe) == 0 || Marshal.GetLastPInvokeError() == NotPermitted;
+    public static bool Exists(int process) => Send(process, Probe) == 0 || IsProtected(process);
 
     /// <summary>Waits until a child has ended, and reaps it. Returns its ID, or -1 after an error.</summary>
     public static int Wait(int child, out int status)
@@ -104,6 +106,36 @@ internal static partial class UnixProcess
         }
     }
 
+    /// <summary>
+    /// Lists the C library's variables and the added ones, which replace those of the same name, and then a null pointer. .NET's
+    /// copy of the environment has lost the bytes that are not valid UTF-8.
+    /// </summary>
+    private static unsafe nint[] EnvironmentWith(NativeStrings added)
+    {
+        List<nint> variables = [];
+        byte** own = *(byte***)NativeLibrary.GetExport(NativeLibrary.GetMainProgramHandle(), "environ");
+        for (; *own is not null; own++)
+        {
+            variables.Add((nint)(*own));
+        }
+
+        for (byte** entry = added.Pointer; *entry is not null; entry++)
+        {
+            byte[] name = NameOf((nint)(*entry)).ToArray();
+            variables.RemoveAll(variable => NameOf(variable).SequenceEqual(name));
+            variables.Add((nint)(*entry));
+        }
+
+        return [.. variables, 0];
+    }
+
+    /// <summary>The start of NAME=VALUE, including the equals sign.</summary>
+    private static unsafe ReadOnlySpan<byte> NameOf(nint variable)
+    {
+        ReadOnlySpan<byte> text = MemoryMarshal.CreateReadOnlySpanFromNullTerminated((byte*)variable);
+        return text[..(text.IndexOf((byte)'=') + 1)];
+    }
+
     private static unsafe byte* Fill(byte* set, IEnumerable<int> signals)
     {
         _ = EmptySet(set);
@@ -117,13 +149,16 @@ internal static partial class UnixProcess
 
     [LibraryImport("libc", EntryPoint = "posix_spawnp")]
     private static unsafe partial int Spawn(out int process, byte* file, byte* files, byte* attributes, byte** arguments,
-        byte** environment);
+        ReadOnlySpan<nint> environment);
 
     [LibraryImport("libc", EntryPoint = "execvp", SetLastError = true)]
     private static unsafe partial int Execute(byte* file, byte** arguments);
 
     [LibraryImport("libc", EntryPoint = "kill", SetLastError = true)]
     private static partial int Send(int process, int signal);
+
+    [LibraryImport("libc", EntryPoint = "getpgid")]
+    private static partial int GroupOf(int process);
 
     [LibraryImport("libc", EntryPoint = "waitpid", SetLastError = true)]
     private static partial int WaitPid(int process, out int status, int options);
@@ -148,9 +183,6 @@ internal static partial class UnixProcess
 
     [LibraryImport("libc", EntryPoint = "posix_spawn_file_actions_destroy")]
     private static unsafe partial int DestroyFiles(byte* files);
-
-    [LibraryImport("libc", EntryPoint = "posix_spawn_file_actions_addopen", StringMarshalling = StringMarshalling.Utf8)]
-    private static unsafe partial int OpenFile(byte* files, int number, string path, int flags, int mode);
 
     [LibraryImport("libc", EntryPoint = "posix_spawn_file_actions_adddup2")]
     private static unsafe partial int DuplicateFile(byte* files, int from, int to);

@@ -1,20 +1,24 @@
 using System.ComponentModel;
 using System.Diagnostics;
+using System.Runtime.Versioning;
+using Microsoft.Win32.SafeHandles;
 using Quorate.CommandLine;
 using Quorate.Diagnostics.Processes;
 
 namespace Quorate.Etcdctl.ChildProcesses;
 
 /// <summary>What <see cref="ChildProcess"/> does on Windows, which has neither signals nor a way to replace a process.</summary>
+[SupportedOSPlatform("windows")]
 internal static class WindowsChildProcess
 {
     private const int FileNotFound = 2;
     private const int PathNotFound = 3;
 
     public static (int Code, string? Fault) Run(IReadOnlyList<string> words, IReadOnlyDictionary<string, string> environment,
-        bool hasInput, CancellationToken stop)
+        SafeFileHandle? input, CancellationToken stop)
     {
-        var start = new ProcessStartInfo(words[0], words.Skip(1)) { RedirectStandardInput = !hasInput };
+        // KillOnParentExit would also end a service that the command has started, when this process exits normally.
+        var start = new ProcessStartInfo(words[0], words.Skip(1)) { StandardInputHandle = input };
         foreach ((string name, string value) in environment)
         {
             start.Environment[name] = value;
@@ -31,13 +35,14 @@ internal static class WindowsChildProcess
         }
     }
 
-    /// <summary>Runs a program and ends this process with its exit code. The console sends Ctrl-C to both.</summary>
+    /// <summary>Runs a program and ends this process with its exit code. Ctrl-C reaches both, and a kill ends both.</summary>
     public static string? Replace(IReadOnlyList<string> words)
     {
         try
         {
             using var signals = new StopSignals(signal => signal.Cancel = true);
-            Environment.Exit(Wait(new ProcessStartInfo(words[0], words.Skip(1)), CancellationToken.None));
+            var start = new ProcessStartInfo(words[0], words.Skip(1)) { KillOnParentExit = true };
+            Environment.Exit(Wait(start, CancellationToken.None));
             throw new UnreachableException();
         }
         catch (Win32Exception error)
@@ -49,11 +54,6 @@ internal static class WindowsChildProcess
     private static int Wait(ProcessStartInfo start, CancellationToken stop)
     {
         using Process process = Process.Start(start)!;
-        if (start.RedirectStandardInput)
-        {
-            process.StandardInput.Close();
-        }
-
         using CancellationTokenRegistration stopping = stop.Register(() => process.Kill(entireProcessTree: true));
         process.WaitForExit();
         return process.ExitCode;

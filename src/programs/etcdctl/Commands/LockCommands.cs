@@ -176,8 +176,9 @@ internal static class LockCommands
     {
         using var stop = new CancellationTokenSource();
 
-        // Whether a hangup ends the command is up to the command. This process must stay either way, to hold the lock.
+        // Whether a hangup or Ctrl-\ ends the command is up to the command. This process must stay either way, to hold the lock.
         using PosixSignalRegistration hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true);
+        using PosixSignalRegistration quit = PosixSignalRegistration.Create(PosixSignal.SIGQUIT, signal => signal.Cancel = true);
 
         // With --kill-on-loss, a lease that cannot be renewed counts as lost a fifth of its TTL before it can expire. The child
         // gets at most half of that time to react to SIGTERM, so that it is killed before the lease expires. SIGINT is not passed
@@ -197,7 +198,7 @@ internal static class LockCommands
         string advice = (command.IsCompleted, kills) switch
         {
             (true, _) => "",
-            (_, true) => $"; ending it (a larger --{s_ttl.Name} outlasts longer outages, "
+            (_, true) => $"; trying to end it (a larger --{s_ttl.Name} outlasts longer outages, "
                 + $"and --{s_killOnLoss.Name}=false lets a command continue without the lock)",
             _ => $"; it continues without the lock, because of --{s_killOnLoss.Name}=false",
         };

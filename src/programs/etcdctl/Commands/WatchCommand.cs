@@ -284,5 +284,5 @@ internal static class WatchCommand
             ["ETCD_WATCH_EVENT_TYPE"] = GoText.Quote(TypeOf(change)),
             ["ETCD_WATCH_KEY"] = GoText.Quote(change.Kv.Key.Span),
             ["ETCD_WATCH_VALUE"] = GoText.Quote(change.Kv.Value.Span),
-        }, hasInput: false).Fault;
+        }).Fault;
 }

@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using System.Text;
-using Microsoft.Win32.SafeHandles;
 using Quorate.CommandLine;
 
 namespace Quorate.Etcdctl.Terminal;
@@ -8,7 +7,7 @@ namespace Quorate.Etcdctl.Terminal;
 /// <summary>The input of commands: values, transactions, watch requests and passwords.</summary>
 internal static class Input
 {
-    private static readonly Stream s_standard = new BufferedStream(Open());
+    private static readonly Stream s_standard = new BufferedStream(StandardStreams.OpenInput());
     private static readonly Encoding[] s_markedEncodings = [Encoding.UTF8, Encoding.Unicode, Encoding.BigEndianUnicode];
 
     /// <summary>The stream that commands read. It is standard input, unless a test has replaced it.</summary>
@@ -16,14 +15,6 @@ internal static class Input
 
     /// <summary>Whether a person types the input.</summary>
     public static bool IsTerminal => ReferenceEquals(Source, s_standard) && !Console.IsInputRedirected;
-
-    /// <summary>
-    /// Opens standard input. On Linux it uses the file descriptor directly, because .NET's own stream would echo what is typed,
-    /// including passwords.
-    /// </summary>
-    private static Stream Open() => OperatingSystem.IsLinux() && File.Exists("/proc/self/fd/0")
-        ? new FileStream(new SafeFileHandle(0, ownsHandle: false), FileAccess.Read, bufferSize: 0)
-        : Console.OpenStandardInput();
 
     /// <summary>
     /// Reads a line without its line break. At the end of the input, returns what is left. Any line may begin with a byte order

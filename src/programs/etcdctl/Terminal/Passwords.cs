@@ -1,5 +1,6 @@
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
+using System.Runtime.Versioning;
 using System.Text;
 using Quorate.Etcdctl.Output;
 
@@ -11,11 +12,11 @@ internal static partial class Passwords
     /// <summary>The size in bytes reserved for the C library's terminal settings; larger than on any system.</summary>
     private const int SettingsSize = 256;
 
-    /// <summary>The offset of the local modes in Linux's terminal settings (struct termios).</summary>
-    private const int ModesOffset = 12;
-
     /// <summary>The local mode that makes the terminal show what is typed.</summary>
     private const int Echo = 8;
+
+    /// <summary>The offset of the local modes in the terminal settings (struct termios).</summary>
+    private static int ModesOffset => OperatingSystem.IsMacOS() ? 24 : 12;
 
     public static string Ask(string prompt)
     {
@@ -25,7 +26,7 @@ internal static partial class Passwords
         return password;
     }
 
-    private static string ReadFromTerminal() => OperatingSystem.IsLinux() ? ReadHidden() : ReadKeys();
+    private static string ReadFromTerminal() => OperatingSystem.IsWindows() ? ReadKeys() : ReadHidden();
 
     private static void Write(string text)
     {
@@ -35,8 +36,9 @@ internal static partial class Passwords
 
     /// <summary>
     /// Reads a line while the terminal does not show what is typed. Restores the settings afterwards, and also if SIGINT or
-    /// SIGTERM ends the program.
+    /// SIGTERM ends the program. A shell turns the echo on at Ctrl-Z, so it is turned off again when the program continues.
     /// </summary>
+    [UnsupportedOSPlatform("windows")]
     private static string ReadHidden()
     {
         byte[] before = new byte[SettingsSize];
@@ -44,18 +46,40 @@ internal static partial class Passwords
         byte[] hidden = [.. before];
         Span<byte> modes = hidden.AsSpan(ModesOffset);
         BinaryPrimitives.WriteUInt32LittleEndian(modes, BinaryPrimitives.ReadUInt32LittleEndian(modes) & ~(uint)Echo);
-        using PosixSignalRegistration interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, _ =>
-            SetSettings(0, 0, before));
-        using PosixSignalRegistration terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ =>
-            SetSettings(0, 0, before));
-        _ = SetSettings(0, 0, hidden);
+        var gate = new Lock();
+        bool isRestored = false;
+        using PosixSignalRegistration interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => Restore());
+        using PosixSignalRegistration terminate = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => Restore());
+        using PosixSignalRegistration resume = PosixSignalRegistration.Create(PosixSignal.SIGCONT, _ => Hide());
+        Hide();
         try
         {
             return Input.ReadLine(out _);
         }
         finally
         {
-            _ = SetSettings(0, 0, before);
+            Restore();
+        }
+
+        // A handler runs on another thread, and may be late. It must not leave the terminal without its echo.
+        void Hide()
+        {
+            lock (gate)
+            {
+                if (!isRestored)
+                {
+                    _ = SetSettings(0, 0, hidden);
+                }
+            }
+        }
+
+        void Restore()
+        {
+            lock (gate)
+            {
+                isRestored = true;
+                _ = SetSettings(0, 0, before);
+            }
         }
     }
 

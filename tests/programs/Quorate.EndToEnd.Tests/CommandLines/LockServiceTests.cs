@@ -74,9 +74,10 @@ public sealed class LockServiceTests(OneMember member) : IClassFixture<OneMember
     public async Task Without_kill_on_loss_the_command_has_no_guard()
     {
         await using RunningProgram holder = Start(Script, "--kill-on-loss=false");
-        int script = await IdAsync(holder, "script");
+        await IdAsync(holder, "script");
 
-        Assert.Equal([script], new ProcessTable().ChildrenOf(holder.Id));
+        Assert.DoesNotContain(new ProcessTable().ChildrenOf(holder.Id),
+            child => File.ReadAllText($"/proc/{child}/cmdline").Contains(CommandGuard.Argument, StringComparison.Ordinal));
         await FinishAsync(holder, 0);
     }
 
