@@ -16,7 +16,8 @@ internal static class PrefixCommands
     public static int Run(UtlContext context, Func<PrefixCommandContext, Task<int>> command)
     {
         using var progress = new ConsoleProgress(line => UtlContext.Log.Info(line));
-        var terminal = new CommandStreams(Console.Out, Console.Error, Console.IsInputRedirected ? null : Console.In, progress);
+        using StreamReader? keyboard = Console.IsInputRedirected ? null : new StreamReader(StandardStreams.OpenInput());
+        var terminal = new CommandStreams(Console.Out, Console.Error, keyboard, progress);
         return RunAsync(context, terminal, command).GetAwaiter().GetResult();
     }
 
