@@ -17,14 +17,18 @@ SCRIPTS = {
     'note': '#!/bin/sh\necho "$*" >> log',
     'holding': '#!/bin/sh\n: > holds; while [ -e hold ]; do sleep 0.05; done',
     'lock-state': '#!/bin/sh\nif [ -n "$(etcdctl get "$ETCD_LOCK_KEY" --keys-only)" ]; then echo locked; else echo unlocked; fi',
-    # Quorate's etcdctl adopts orphans, and reaps them once its helpers run. So the loop waits for those.
-    'job': r'''#!/bin/bash
+    # Quorate's etcdctl adopts orphans, and reaps them once its helpers know of the command.
+    'await-helpers': r'''#!/bin/sh
 orphan=$(true & echo $!)
-while grep -qs "^PPid:\s*$PPID$" /proc/$orphan/status; do sleep 0.02; done
+while parent=$(sed -n 's/^PPid:\s*//p' /proc/$orphan/status 2> /dev/null) && grep -qs etcdctl /proc/$parent/comm; do
+  sleep 0.02
+done''',
+    'job': '''#!/bin/bash
+await-helpers
 trap '$CLEAN_UP_WITH sleep 0.6 && note cleaned up $(lock-state)' EXIT
 trap 'exit 3' QUIT
 "$@" holding && note finished''',
-    'stubborn': "#!/bin/sh\ntrap '' TERM; holding; note finished",
+    'stubborn': "#!/bin/sh\ntrap '' TERM; await-helpers; holding; note finished",
 }
 
 
@@ -79,6 +83,8 @@ class Caller:
 
     def wait_for_job(self):
         until(lambda: os.path.exists(self.path('holds')), 'the job ran')
+        # Bash handles a signal that arrives just before it waits for its step only when that step has ended.
+        until(lambda: set(self.states('job').values()) <= {'S'}, 'the job waited for its step')
 
     def output_of(self, line):
         self.start(line)
@@ -95,14 +101,16 @@ class Caller:
     def let_finish(self):
         os.unlink(self.path('hold'))
 
-    def states(self):
-        """The states of the live processes that work in this row's folder, by their IDs."""
+    def states(self, program=None):
+        """The states of the live processes that work in this row's folder, or of one program, by their IDs."""
         found = {}
         for name in filter(str.isdigit, os.listdir('/proc')):
             try:
                 if os.readlink(f'/proc/{name}/cwd') == self.folder:
                     with open(f'/proc/{name}/stat') as file:
-                        found[int(name)] = file.read().rsplit(') ', 1)[-1][:1]
+                        start, _, rest = file.read().rpartition(') ')
+                    if program is None or start.endswith(f'({program}'):
+                        found[int(name)] = rest[:1]
             except OSError:
                 pass
         return found
