@@ -16,6 +16,9 @@ internal sealed class ChangeList(object[] items, int count) : IReadOnlyList<Chan
 
     public int Count => count;
 
+    /// <summary>The sum of <see cref="TombstoneList.KeptBytes"/>.</summary>
+    public long DeletedKeyBytes { get; init; }
+
     public Change this[int index]
     {
         get

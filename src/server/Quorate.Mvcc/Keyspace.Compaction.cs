@@ -88,5 +88,16 @@ internal sealed partial class Keyspace
     /// it removes the old revisions of about this many keys from the index. The applier calls it between two log entries. Returns
     /// the revision of the compaction if this step has finished it; otherwise null.
     /// </summary>
-    public long? RemoveCompacted(int keys) => _compactions.RemoveSome(_state, keys);
+    public long? RemoveCompacted(int keys)
+    {
+        LimitRetainedMemory();
+        return _compactions.RemoveSome(_state, keys);
+    }
+
+    /// <summary>Runs a step of the packer's full pass. The applier calls it between two log entries.</summary>
+    internal void ContinueFullPass()
+    {
+        LimitRetainedMemory();
+        _state.Packer.ContinueFullPass(_state.Revision);
+    }
 }

@@ -63,7 +63,7 @@ internal sealed partial class Keyspace
         // that second figure at Urgent, above which the packer no longer spares slow readers.
         state.Packer.Fullness = () => Math.Max(Heap.Fullness,
             Math.Min(Indexing.IndexPacker.Urgent, Heap.DataBytes / (Heap.DataBytes + Math.Max(1.0, Heap.ClientRoom))));
-        state.Packer.IsCommittingDeletion = () => _backend.Frozen is { HasLargeDeletion: true };
+        state.Packer.IsDeletionInUse = () => _backend.DeletedKeyBytes + DeletedKeys.BytesInTransit > OldStates.MemoryLimit();
         state.Packer.HeldByReaders = HeldByReaders;
         return state;
     }

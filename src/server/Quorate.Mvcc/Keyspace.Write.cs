@@ -84,6 +84,7 @@ internal sealed partial class Keyspace
         Index.Publish(revision);
         _state.Revision = revision;
         Changed?.Invoke(revision, changes);
+        LimitRetainedMemory();
     }
 
     private LazyResponse ResponseOf(IMessage message, NotedRead[] reads, int changes)

@@ -69,6 +69,8 @@ internal sealed partial class Keyspace
     /// </summary>
     internal LongReadLimiter OldStates { get; }
 
+    internal DeletedKeyLimiter DeletedKeys { get; } = new();
+
     /// <summary>Raised on the applier thread after each revision, with its changes.</summary>
     public event Action<long, IReadOnlyList<Change>>? Changed;
 
@@ -116,6 +118,20 @@ internal sealed partial class Keyspace
             }
 
             view.Release();
+        }
+    }
+
+    /// <summary>
+    /// Takes back memory that readers and watchers keep beyond their limits. The applier calls it before each step that makes
+    /// more of the store obsolete, so the bound does not depend on how soon another thread runs.
+    /// </summary>
+    private void LimitRetainedMemory()
+    {
+        OldStates.LimitBatches(_backend.Retained);
+        if (DeletedKeys.HasQueued)
+        {
+            // Events may use all the free room. A compaction that drops their keys frees as much as they then keep.
+            DeletedKeys.Enforce(Keys, Math.Max(OldStates.MemoryLimit(), Heap.RoomFor(HeapConsumer.Events)));
         }
     }
 }

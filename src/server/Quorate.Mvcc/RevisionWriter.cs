@@ -23,6 +23,7 @@ internal sealed class RevisionWriter(Backend backend)
     private readonly List<object> _items = [];
     private TombstoneList? _open;
     private long _copiedBytes;
+    private long _deletedKeyBytes;
 
     /// <summary>The number of changes so far, which is the sub-revision of the next.</summary>
     public int Count { get; private set; }
@@ -61,10 +62,10 @@ internal sealed class RevisionWriter(Backend backend)
     public ChangeList Complete()
     {
         Flush();
-        var changes = new ChangeList([.. _items], Count);
+        var changes = new ChangeList([.. _items], Count) { DeletedKeyBytes = _deletedKeyBytes };
         _items.Clear();
         _items.Capacity = Math.Min(_items.Capacity, KeptChanges);
-        (Count, _copiedBytes) = (0, 0);
+        (Count, _copiedBytes, _deletedKeyBytes) = (0, 0, 0);
         return changes;
     }
 
@@ -74,6 +75,7 @@ internal sealed class RevisionWriter(Backend backend)
         {
             backend.PutRows(_open, Count - _open.Count);
             _items.Add(_open);
+            _deletedKeyBytes += _open.KeptBytes;
             _open = null;
         }
     }

@@ -107,7 +107,7 @@ internal sealed partial class Backend
             lock (_viewLock)
             {
                 // The pages that were moved become free once no reader uses the previous state, so publish the new one.
-                Publish(new BackendView(_database.BeginRead(), _view.Committing, _view.Current));
+                Publish(BackendView.Open(_database.BeginRead(), _view.Committing, _view.Current));
             }
 
             return true;

@@ -67,7 +67,7 @@ internal sealed partial class Backend : IDisposable
             transaction.Commit();
         }
 
-        _view = new BackendView(database.BeginRead(), null, _current);
+        _view = BackendView.Open(database.BeginRead(), null, _current);
         _consistentIndex = MetaKeys.Decode(ReadMeta(MetaKeys.ConsistentIndex));
         _term = MetaKeys.Decode(ReadMeta(MetaKeys.Term));
     }
@@ -121,6 +121,14 @@ internal sealed partial class Backend : IDisposable
 
     /// <summary>The batch that is being committed; null if there is none.</summary>
     internal Batch? Frozen => Volatile.Read(ref _frozen);
+
+    internal RetainedBatchCounter Retained { get; } = new();
+
+    /// <summary>
+    /// The sum of <see cref="Batch.DeletedKeyBytes"/> over all batches that are still in use. Only the applier may read it. A
+    /// batch counts as retained before it stops being the frozen one, so reading in this order misses none.
+    /// </summary>
+    internal long DeletedKeyBytes => _current.DeletedKeyBytes + (Frozen?.DeletedKeyBytes ?? 0) + Retained.DeletedKeyBytes;
 
     /// <summary>The durations of the last commit's phases. Only handlers of <see cref="Committed"/> may read it.</summary>
     public BoltCommitTimes LastCommit { get; private set; }
@@ -289,7 +297,7 @@ internal sealed partial class Backend : IDisposable
             // a view from these two fields. The committed state has not changed, but each view needs a read transaction of its
             // own.
             _current = new Batch { EarlierRowBytes = WrittenBytes };
-            Publish(new BackendView(_database.BeginRead(), batch, _current));
+            Publish(BackendView.Open(_database.BeginRead(), batch, _current));
             Volatile.Write(ref _frozen, batch);
         }
 
@@ -318,10 +326,11 @@ internal sealed partial class Backend : IDisposable
             }
 
             _indexFiles?.HandleCommit(batch.StoredIndexId);
+            batch.Retire(Retained);
 
             lock (_viewLock)
             {
-                Publish(new BackendView(_database.BeginRead(), null, _view.Current));
+                Publish(BackendView.Open(_database.BeginRead(), null, _view.Current));
             }
 
             Volatile.Write(ref _frozen, null);
@@ -434,7 +443,7 @@ internal sealed partial class Backend : IDisposable
         lock (_viewLock)
         {
             _database = opened;
-            Publish(new BackendView(_database.BeginRead(), Volatile.Read(ref _frozen), _current));
+            Publish(BackendView.Open(_database.BeginRead(), Volatile.Read(ref _frozen), _current));
         }
 
         old.DisposeWhenUnused();

@@ -23,6 +23,15 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
 
     public Batch Current => current;
 
+    /// <summary>Creates a view, and registers it with its batches until it is released.</summary>
+    public static BackendView Open(BoltReadTransaction committed, Batch? committing, Batch current)
+    {
+        var view = new BackendView(committed, committing, current);
+        committing?.AddView();
+        current.AddView();
+        return view;
+    }
+
     public bool TryAcquire()
     {
         int users = Volatile.Read(ref _users);
@@ -44,6 +53,8 @@ internal sealed class BackendView(BoltReadTransaction committed, Batch? committi
     {
         if (Interlocked.Decrement(ref _users) == 0)
         {
+            committing?.RemoveView();
+            current.RemoveView();
             committed.Dispose();
         }
     }

@@ -38,6 +38,8 @@ internal sealed class Batch
     private int _rowCount;
     private TombstoneList[] _deletions = new TombstoneList[1];
     private int _deletionCount;
+    private int _views;
+    private RetainedBatchCounter? _retained;
 
     /// <summary>
     /// The changes of all buckets in order. For the bucket "key" these are only the deletions of obsolete rows, and not its new
@@ -51,10 +53,8 @@ internal sealed class Batch
     /// </summary>
     public bool HasMetadata { get; private set; }
 
-    /// <summary>
-    /// Whether the batch contains <see cref="TombstoneList"/> objects, which keep parts of the key index in memory.
-    /// </summary>
-    public bool HasLargeDeletion => _deletionCount > 0;
+    /// <summary>The bytes of the key index that the batch's <see cref="TombstoneList"/> objects keep in memory.</summary>
+    public long DeletedKeyBytes { get; private set; }
 
     public long RowBytes { get; private set; }
 
@@ -118,7 +118,27 @@ internal sealed class Batch
         Add(ref _rows, ref _rowCount, new PendingRow(keys.Revision, firstSub + keys.Count - 1, ~list, keys.Count, 0, true));
         RowBytes += keys.KeyBytes;
         MemorySize += keys.KeptBytes;
+        DeletedKeyBytes += keys.KeptBytes;
         Operations += keys.Count;
+    }
+
+    public void AddView() => Interlocked.Increment(ref _views);
+
+    public void RemoveView()
+    {
+        if (Interlocked.Decrement(ref _views) == 0)
+        {
+            _retained?.Remove(this);
+        }
+    }
+
+    /// <summary>
+    /// Counts the committed batch as retained until its last view is released. The backend's own view must still have it.
+    /// </summary>
+    public void Retire(RetainedBatchCounter retained)
+    {
+        retained.Add(this);
+        _retained = retained;
     }
 
     public bool TryGetRow(long main, long sub, out ArraySegment<byte> value)
@@ -155,7 +175,7 @@ internal sealed class Batch
 
         // New revisions always go to the end of the bucket, so its pages can be filled almost completely.
         rows.FillPercent = 0.9;
-        if (HasLargeDeletion)
+        if (_deletionCount > 0)
         {
             rows.AppendAtCommit(UncompactedRows());
         }

@@ -73,10 +73,10 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
     public Func<double> Fullness { get; set; } = () => 0;
 
     /// <summary>
-    /// Returns whether the commit of a large deletion is running. Its tombstones refer to the keys of packed runs, so replacing
-    /// those runs would free nothing yet.
+    /// Returns whether a large deletion is still in a batch or on its way to watchers, and refers to more keys of packed runs
+    /// than old states may keep. Replacing those runs would free nothing yet.
     /// </summary>
-    public Func<bool> IsCommittingDeletion { get; set; } = () => false;
+    public Func<bool> IsDeletionInUse { get; set; } = () => false;
 
     /// <summary>Returns what slow readers keep of the index, as a share of the limit at which they are ended.</summary>
     public Func<double> HeldByReaders { get; set; } = () => 0;
@@ -102,10 +102,10 @@ internal sealed class IndexPacker(KeyIndex index, int leastHistories = 8192, int
 
     /// <summary>
     /// Whether packing must wait, because the runs that it replaces would stay in memory beside their copies. That is so if
-    /// memory is tight while a large deletion is being committed, or if memory is urgently needed while slow readers already keep
-    /// more than their limit.
+    /// memory is tight while a large deletion is in use, or if memory is urgently needed while slow readers already keep more
+    /// than their limit.
     /// </summary>
-    public bool MustPause => IsTight && (IsCommittingDeletion() || (Fullness() > Urgent && HeldByReaders() > 1));
+    public bool MustPause => IsTight && (IsDeletionInUse() || (Fullness() > Urgent && HeldByReaders() > 1));
 
     /// <summary>
     /// Whether packing should hold back for the sake of slow readers. Further steps would soon push them over their memory limit,

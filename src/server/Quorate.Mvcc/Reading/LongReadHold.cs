@@ -87,6 +87,9 @@ internal abstract class LongReadHold : IDisposable
     /// </summary>
     public virtual bool Renew(in StoreStateView newest) => !HasOldPages(newest);
 
+    /// <summary>Records that <see cref="LongReadLimiter.Interval"/> has passed.</summary>
+    public virtual void Tick() => Idle += LongReadLimiter.Interval;
+
     public bool HasOldPages(in StoreStateView newest) => Pages is { } own
         && (own.Database != newest.Rows.Committed.Database || own.TransactionId < newest.Rows.Committed.TransactionId);
 

@@ -13,6 +13,11 @@ namespace Quorate.Mvcc.Reading;
 /// limits, holds are ended: abandoned ones first, then those of clients before those of peers, and among these the stalled and
 /// the oldest first. It is thread-safe.
 /// </summary>
+/// <remarks>
+/// Writes can fill a small heap between two of these checks. So the applier also checks, as soon as readers keep too many
+/// committed batches (<see cref="LimitBatches"/>), and stops copying the index while they keep too much of that
+/// (<see cref="ShareOfIndex"/>).
+/// </remarks>
 internal sealed class LongReadLimiter(Func<StoreStateView> beginRead)
 {
     /// <summary>
@@ -31,6 +36,13 @@ internal sealed class LongReadLimiter(Func<StoreStateView> beginRead)
 
     private readonly Lock _gate = new();
     private readonly HashSet<LongReadHold> _holds = [];
+
+    /// <summary>Held during a check, so that none moves a hold back to an older state than another has given it.</summary>
+    private readonly Lock _checkLock = new();
+
+    /// <summary>The bytes of retained batches after the applier's last check. Only the applier uses it.</summary>
+    private long _checkedBatchBytes;
+
     private bool _isChecking;
     private bool _endsReadsOfIndex;
 
@@ -112,6 +124,21 @@ internal sealed class LongReadLimiter(Func<StoreStateView> beginRead)
             newest) / MemoryLimit();
 
     /// <summary>
+    /// Renews or ends holds at once if the committed batches that readers keep exceed the memory limit. The applier calls it
+    /// whenever it adds to a batch, and never while it replaces the store.
+    /// </summary>
+    public void LimitBatches(RetainedBatchCounter retained)
+    {
+        // Short reads keep batches too, and no check can end them. So repeat a check only if the size has changed.
+        long bytes = retained.ChangeBytes;
+        if (bytes > 0 && bytes != _checkedBatchBytes && bytes > MemoryLimit())
+        {
+            Check(isPeriodic: false);
+            _checkedBatchBytes = retained.ChangeBytes;
+        }
+    }
+
+    /// <summary>
     /// Ends all holds of the key index, because the index of a snapshot needs its memory. Until <see cref="AllowReadsOfIndex"/>,
     /// that includes each one that is added, since a read takes its view of the index some time before it registers.
     /// </summary>
@@ -166,46 +193,57 @@ internal sealed class LongReadLimiter(Func<StoreStateView> beginRead)
                 .Except([newest.Rows.Committing, newest.Rows.Current]).Sum(batch => batch?.MemorySize ?? 0);
     }
 
-    private void ScheduleCheck() => Supervisor.Require("old-states", Task.Delay(Interval, Time).ContinueWith(_ => Check(),
+    private void ScheduleCheck() => Supervisor.Require("old-states", Task.Delay(Interval, Time).ContinueWith(_ => CheckPeriodically(),
         CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default));
 
-    private void Check()
+    private void CheckPeriodically()
     {
-        List<LongReadHold> holds;
         lock (_gate)
         {
-            // Copy the list before beginRead returns the newest state below. A hold that is added later may have a still newer
-            // state, and Renew must not move it back.
-            holds = [.. _holds];
-            _isChecking = holds.Count > 0;
+            if (_holds.Count == 0)
+            {
+                _isChecking = false;
+                (Oldest, MemorySize) = (TimeSpan.Zero, 0);
+                return;
+            }
         }
 
-        if (holds.Count == 0)
+        try
         {
-            (Oldest, MemorySize) = (TimeSpan.Zero, 0);
-            return;
+            Check(isPeriodic: true);
         }
+        finally
+        {
+            ScheduleCheck();
+        }
+    }
 
+    /// <param name="isPeriodic">Whether <see cref="Interval"/> has passed. Other checks only limit the memory.</param>
+    private void Check(bool isPeriodic)
+    {
+        using Lock.Scope checking = _checkLock.EnterScope();
+
+        // Copy the list before beginRead returns the newest state below. A hold that is added later may have a still newer state,
+        // and Renew must not move it back.
+        LongReadHold[] holds = Holds();
         StoreStateView newest = default;
         try
         {
             newest = beginRead();
-            foreach (LongReadHold hold in holds)
+            List<LongReadHold> old = Renew(holds, newest, isPeriodic);
+            Oldest = old.Select(hold => hold.Age).DefaultIfEmpty().Max();
+            Enforce(old.FindAll(hold => hold.Memory is not null), left => MemoryOf(left, newest), MemoryLimit, "memory");
+            if (isPeriodic)
             {
-                hold.Age = hold.Renew(newest) ? TimeSpan.Zero : hold.Age + Interval;
-                hold.Idle += Interval;
+                Enforce(old.FindAll(hold => hold.HasOldPages(newest)), left => PagesOf(left, newest), PageLimit, "the database");
             }
 
-            Oldest = holds.Max(hold => hold.Age);
-            List<LongReadHold> old = holds.FindAll(hold => hold.Age > TimeSpan.Zero);
-            Enforce(old.FindAll(hold => hold.Memory is not null), left => MemoryOf(left, newest), MemoryLimit, "memory");
-            Enforce(old.FindAll(hold => hold.HasOldPages(newest)), left => PagesOf(left, newest), PageLimit, "the database");
             MemorySize = MemoryOf(old, newest);
         }
         catch (Exception error) when (error is EtcdException or Storage.StorageException)
         {
             // The member has stopped, or its database is damaged. No reader can continue, so end all holds.
-            holds.ForEach(hold => hold.Fail(hold.IsForPeer ? new IOException(error.Message, error) : error));
+            Array.ForEach(holds, hold => hold.Fail(hold.IsForPeer ? new IOException(error.Message, error) : error));
         }
         catch (Exception error)
         {
@@ -214,8 +252,32 @@ internal sealed class LongReadLimiter(Func<StoreStateView> beginRead)
         finally
         {
             newest.Rows?.Release();
-            ScheduleCheck();
         }
+    }
+
+    /// <summary>Moves holds to the newest state, and returns those that still keep an old one.</summary>
+    private static List<LongReadHold> Renew(LongReadHold[] holds, StoreStateView newest, bool isPeriodic)
+    {
+        List<LongReadHold> old = [];
+        foreach (LongReadHold hold in holds)
+        {
+            if (isPeriodic)
+            {
+                hold.Tick();
+                hold.Age += Interval;
+            }
+
+            if (hold.Renew(newest))
+            {
+                hold.Age = TimeSpan.Zero;
+            }
+            else
+            {
+                old.Add(hold);
+            }
+        }
+
+        return old;
     }
 
     private void Enforce(List<LongReadHold> old, Func<List<LongReadHold>, long> costOf, Func<long> limitOf, string resource)

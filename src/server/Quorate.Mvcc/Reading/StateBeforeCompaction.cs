@@ -34,16 +34,18 @@ internal sealed class StateBeforeCompaction(StoreStateView view, Func<bool> isDi
     /// <c>LongReadLimiter</c> calls this periodically. It ends the hold one call after the events were found to be dispatched,
     /// which gives the streams that send them time to acquire the state.
     /// </summary>
-    public override bool Renew(in StoreStateView newest)
+    public override void Tick()
     {
+        base.Tick();
         if (_wasDispatched)
         {
             Dispose();
         }
 
         _wasDispatched = isDispatched();
-        return Pages is null;
     }
+
+    public override bool Renew(in StoreStateView newest) => Pages is null;
 
     protected override void Release()
     {

@@ -68,6 +68,7 @@ internal sealed class Backlog(CallerWatchFeed feed, Account account)
             }
 
             _revision = revision;
+            feed.Hub.Keyspace.DeletedKeys.AddInTransit(events.Held.DeletedKeyBytes);
             return Enqueue(feed.Deliver(group, events), Overhead + events.Bytes);
         }
     }

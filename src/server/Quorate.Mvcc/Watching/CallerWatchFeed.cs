@@ -204,7 +204,10 @@ internal sealed class CallerWatchFeed
         }
     }
 
-    /// <summary>The steps that queue the events of one revision for the synced watchers of a group.</summary>
+    /// <summary>
+    /// The steps that queue the events of one revision for the synced watchers of a group. The last one ends the transit of their
+    /// deleted keys, which the backlog has recorded.
+    /// </summary>
     public IEnumerator<int> Deliver(WatchGroup group, EventList events)
     {
         // Report a cost before doing anything. For a large revision it reaches StepCost and ends the step, so that the events are
@@ -232,6 +235,8 @@ internal sealed class CallerWatchFeed
 
             yield return watcher.WantsAll ? 1 : events.Count;
         }
+
+        Hub.Keyspace.DeletedKeys.AddInTransit(-events.Held.DeletedKeyBytes);
     }
 
     /// <summary>

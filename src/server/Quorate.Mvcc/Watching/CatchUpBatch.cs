@@ -2,6 +2,7 @@ using System.Diagnostics;
 using Quorate.Fairness;
 using Quorate.Mvcc.Backing;
 using Quorate.Mvcc.Indexing;
+using Quorate.Mvcc.Reading;
 
 namespace Quorate.Mvcc.Watching;
 
@@ -32,6 +33,11 @@ internal sealed class CatchUpBatch : IDisposable
     private readonly List<KeyRange> _ranges = [];
     private readonly long _maxBytes;
     private EventReservation? _memory;
+    private DeletedKeyLimiter? _deletedKeys;
+
+    /// <summary>What this batch has added to <see cref="DeletedKeyLimiter.BytesInTransit"/>.</summary>
+    private long _bytesInTransit;
+
     private long _from = long.MaxValue;
 
     /// <summary>The newest revision in the view of the database from which this batch reads.</summary>
@@ -118,8 +124,9 @@ internal sealed class CatchUpBatch : IDisposable
     /// </summary>
     public void Dispose()
     {
-        _memory?.Leave(this);
-        _memory = null;
+        ReleaseMemory();
+        _deletedKeys?.AddInTransit(-_bytesInTransit);
+        _bytesInTransit = 0;
     }
 
     /// <param name="shortfall">
@@ -130,6 +137,7 @@ internal sealed class CatchUpBatch : IDisposable
     {
         const double BytesPerMicrosecond = 250;
         long start = Stopwatch.GetTimestamp();
+        _deletedKeys = hub.Keyspace.DeletedKeys;
         try
         {
             IndexAndRowsView reading = hub.Keyspace.BeginRead();
@@ -177,7 +185,7 @@ internal sealed class CatchUpBatch : IDisposable
         while (size > room)
         {
             // The first revision alone needs more than the reserved bytes. Release them, and ask for its measured size.
-            Dispose();
+            ReleaseMemory();
             if (_from <= Compacted && Through < Compacted && size > hub.Keyspace.Heap.RoomFor(HeapConsumer.Calls))
             {
                 // That revision, Through + 1, is at or below the compaction, so the index may no longer have the keys that it
@@ -224,6 +232,7 @@ internal sealed class CatchUpBatch : IDisposable
             if (rows % MaxRows == 0)
             {
                 ThrowIfAbandoned();
+                NoteLongRead(rows, keys);
             }
 
             RowParts parts = RowCodec.Decode(row);
@@ -270,6 +279,25 @@ internal sealed class CatchUpBatch : IDisposable
         pages?.RemoveRevision(last);
         Through = last - 1;
         return (earlierSize > 0 ? earlierSize : size, bytes);
+    }
+
+    private void ReleaseMemory()
+    {
+        _memory?.Leave(this);
+        _memory = null;
+    }
+
+    /// <summary>
+    /// Only a large deletion takes a batch far beyond its usual number of rows. Reading that takes long, and keeps a whole view
+    /// of the index meanwhile, so packing must know of it.
+    /// </summary>
+    private void NoteLongRead(int rows, KeyIndexView keys)
+    {
+        if (rows > MaxRows && _bytesInTransit == 0)
+        {
+            _bytesInTransit = keys.Bytes;
+            _deletedKeys!.AddInTransit(_bytesInTransit);
+        }
     }
 
     /// <summary>

@@ -32,13 +32,6 @@ internal sealed class ChangeQueue
         return hasItem;
     }
 
-    public void Clear()
-    {
-        while (TryDequeue(out _))
-        {
-        }
-    }
-
     public readonly record struct Item(long Revision, IReadOnlyList<Change> Changes, long Bytes, long QueuedAt)
     {
         public TimeSpan Age => TimeSpan.FromMilliseconds(Environment.TickCount64 - QueuedAt);

@@ -41,6 +41,10 @@ internal sealed class EventList : SharedEvents, IReadOnlyList<WatchEvent>
 
     public int Count { get; private set; }
 
+    public override long DeletedKeyBytes => _compact?.DeletedKeyBytes ?? 0;
+
+    public override IndexGarbageTotals Garbage => _compact?.Garbage ?? default;
+
     /// <summary>
     /// The object for which the memory budget is charged: the shared <c>SharedEventStorage</c> if the list uses one, otherwise
     /// the list itself.

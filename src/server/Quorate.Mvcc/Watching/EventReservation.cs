@@ -26,6 +26,8 @@ internal sealed class EventReservation
 
     public long Bytes => _reservation.Bytes;
 
+    public Reservation Reservation => _reservation;
+
     /// <summary>Reserves memory for events, with their first holder. Returns null if the budget has no room now.</summary>
     /// <param name="holder">
     /// The object that keeps the events. If it is an output queue, an eviction calls its <see cref="WatchStreamSendQueue.Lose"/>.

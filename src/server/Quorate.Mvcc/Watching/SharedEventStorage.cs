@@ -19,6 +19,16 @@ internal sealed class SharedEventStorage : SharedEvents
 
     private WatchEvent? _last;
     private int _count;
+    private IndexGarbageTotals _garbage;
+
+    /// <summary>The bytes that the pages before the last one keep of the index.</summary>
+    private long _earlierKeyBytes;
+
+    /// <inheritdoc/>
+    /// <remarks>Like <c>Bytes</c>, it may include removed events.</remarks>
+    public override long DeletedKeyBytes => _earlierKeyBytes + (_pages is [.., TombstoneList last] ? last.KeptBytes : 0);
+
+    public override IndexGarbageTotals Garbage => _garbage;
 
     public WatchEvent this[int index]
     {
@@ -47,6 +57,7 @@ internal sealed class SharedEventStorage : SharedEvents
         if (change.Change.IsDelete && _last is { Change.IsDelete: true } && _last.Revision == change.Revision)
         {
             FoundKey? found = keys?.Find(change.Change.Key);
+            _garbage = keys?.Garbage ?? default;
             while (_pages[^1] is not TombstoneList page
                 || !(found is { } key ? page.TryAdd(key) : page.TryAdd(change.Change.Key)))
             {
@@ -77,6 +88,7 @@ internal sealed class SharedEventStorage : SharedEvents
 
     private void AddPage(object page)
     {
+        _earlierKeyBytes = DeletedKeyBytes;
         _pages.Add(page);
         _starts.Add(_count);
     }

@@ -1,4 +1,5 @@
 using Quorate.Fairness;
+using Quorate.Mvcc.Indexing;
 
 namespace Quorate.Mvcc.Watching;
 
@@ -10,6 +11,12 @@ internal abstract class SharedEvents
     /// size, even one that it stores compactly or has removed.
     /// </summary>
     public long Bytes { get; set; }
+
+    /// <summary>The bytes of the key index that the deletions among the events keep in memory.</summary>
+    public abstract long DeletedKeyBytes { get; }
+
+    /// <summary>The totals of the index view in which the deleted keys were found.</summary>
+    public abstract IndexGarbageTotals Garbage { get; }
 
     /// <summary>
     /// The most recent charge for these events in the memory budget, which may have ended; null if they were never charged.

@@ -272,6 +272,7 @@ internal sealed class WatchHub
             Dispatch();
         }
 
+        _keyspace.DeletedKeys.AddInTransit(DeletedKeyBytesOf(changes));
         _queue.Enqueue(revision, changes);
         _signal.Writer.TryWrite(true);
     }
@@ -436,7 +437,11 @@ internal sealed class WatchHub
                 Post(first, events, idle, leftOut);
             }
         }
+
+        _keyspace.DeletedKeys.AddInTransit(-DeletedKeyBytesOf(changes));
     }
+
+    private static long DeletedKeyBytesOf(IReadOnlyList<Change> changes) => (changes as ChangeList)?.DeletedKeyBytes ?? 0;
 
     private static void Post(WatchGroup first, EventList events, List<CallerWatchFeed> idle, LeftOut leftOut)
     {
@@ -463,7 +468,11 @@ internal sealed class WatchHub
             // The snapshot may contain changes that no feed has seen. Synced watchers have everything up to the last dispatched
             // revision, so a gap from there to the new revision makes them read the rest from the new store.
             long from = _dispatched + 1;
-            _queue.Clear();
+            while (_queue.TryDequeue(out ChangeQueue.Item dropped))
+            {
+                _keyspace.DeletedKeys.AddInTransit(-DeletedKeyBytesOf(dropped.Changes));
+            }
+
             Segments.Clear();
             Volatile.Write(ref _dispatched, _keyspace.Revision);
             idle = [.. _feeds.Values.Where(feed => feed.Backlog.AddGap(from, _dispatched))];

@@ -88,6 +88,11 @@ internal sealed class WatchStreamSendQueue
             return false;
         }
 
+        if (shared is not null && events.Held is { DeletedKeyBytes: > 0 } held)
+        {
+            _feed.Hub.Keyspace.DeletedKeys.AddQueued(shared.Reservation, held.DeletedKeyBytes, held.Garbage);
+        }
+
         _lastEvents = events;
         watcher.WasActive = true;
         Enqueue(new Entry(WatchOutput.Of(watcher, revision, events), watcher, bytes, shared) { List = list });

@@ -54,7 +54,7 @@ internal sealed class CompactionSteps(MemberContext local, ReplicatedState store
     {
         if (_keyspace.Packer.IsPackingFully && DueIn <= TimeSpan.Zero)
         {
-            _keyspace.Packer.ContinueFullPass(_keyspace.Revision);
+            _keyspace.ContinueFullPass();
             _lastStep = _keyspace.CanRemoveCompacted ? _lastStep : _time.GetTimestamp();
         }
 

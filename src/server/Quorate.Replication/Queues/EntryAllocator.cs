@@ -1,3 +1,7 @@
+using Grpc.Core;
+using Quorate.Fairness;
+using Quorate.Protocol;
+
 namespace Quorate.Replication.Queues;
 
 /// <summary>
@@ -22,20 +26,34 @@ internal static class EntryAllocator
     private static int t_used;
 
     /// <summary>Returns memory with undefined content: the caller has to overwrite all of it.</summary>
+    /// <exception cref="EtcdException">The heap has no room.</exception>
     public static Memory<byte> Allocate(int size)
     {
         if (size > MaxPiece)
         {
-            return GC.AllocateUninitializedArray<byte>(size);
+            return NewArray(size);
         }
 
         if (t_chunk is null || t_used + size > ChunkSize)
         {
-            t_chunk = GC.AllocateUninitializedArray<byte>(ChunkSize);
+            t_chunk = NewArray(ChunkSize);
             t_used = 0;
         }
 
         t_used += size;
         return t_chunk.AsMemory(t_used - size, size);
+    }
+
+    private static byte[] NewArray(int size)
+    {
+        try
+        {
+            return GC.AllocateUninitializedArray<byte>(size);
+        }
+        catch (OutOfMemoryException)
+        {
+            // Nothing was proposed yet, so the client may safely retry.
+            throw new EtcdException(StatusCode.ResourceExhausted, MemoryBudget.ShortageText);
+        }
     }
 }

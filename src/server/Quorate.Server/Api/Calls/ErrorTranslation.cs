@@ -18,6 +18,10 @@ internal static class ErrorTranslation
         OperationCanceledException when CallMetadata.IsOverdue(call) =>
             new RpcException(new Status(StatusCode.DeadlineExceeded, "context deadline exceeded")),
         OperationCanceledException => new RpcException(new Status(StatusCode.Cancelled, "context canceled")),
+
+        // Wherever a request is known to have had no effect, a failed allocation has already become a refusal. Here it is not.
+        OutOfMemoryException => new RpcException(new Status(StatusCode.Unavailable,
+            "etcdserver: the member ran out of memory during the request, whose outcome is unknown")),
         _ => new RpcException(new Status(StatusCode.Unknown, error.Message)),
     };
 
