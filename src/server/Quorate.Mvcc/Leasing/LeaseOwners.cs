@@ -19,6 +19,15 @@ internal sealed class LeaseOwners
         }
     }
 
+    /// <summary>Returns the owner of a lease; empty if it is not known.</summary>
+    public string OwnerOf(long lease)
+    {
+        lock (_lock)
+        {
+            return _byLease.TryGetValue(lease, out Owner? owner) ? owner.Name : "";
+        }
+    }
+
     public (string Owner, int Leases)[] Counts()
     {
         lock (_lock)

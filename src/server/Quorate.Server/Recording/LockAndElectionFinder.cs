@@ -19,7 +19,8 @@ namespace Quorate.Server.Recording;
 /// Whether the caller may read a range. A lock is listed only if all its keys are readable, because a partial queue could show
 /// the wrong holder.
 /// </param>
-internal sealed class LockAndElectionFinder(Member member, Func<ByteString, ByteString, bool> mayRead, Job job,
+/// <param name="onlyUser">The only user whose name the caller may learn; null for all.</param>
+internal sealed class LockAndElectionFinder(Member member, Func<ByteString, ByteString, bool> mayRead, string? onlyUser, Job job,
     CancellationToken cancellation)
 {
     public const int MaxResponseBytes = 1_000_000;
@@ -103,6 +104,8 @@ internal sealed class LockAndElectionFinder(Member member, Func<ByteString, Byte
         }
 
         state.Contenders.Add(oldest.UnorderedItems.Select(each => each.Element).OrderBy(each => each.CreateRevision));
+        state.Users.Add(state.Contenders.Select(each => member.Leases.Owners.OwnerOf(each.Lease))
+            .Select(user => onlyUser is null || user == onlyUser ? CallSubjectText.Truncate(user) : ""));
         return state;
     }
 }

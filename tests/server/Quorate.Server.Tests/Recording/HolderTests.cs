@@ -107,6 +107,8 @@ public sealed class HolderTests : IAsyncLifetime
         LockListResponse own = Client.LockList(new(), app);
         Assert.Equal(Enumerable.Range(6, 20).Reverse(), own.Locks.Single().Contenders.Select(each => (int)each.Lease));
         Assert.Equal((5, 0), (own.Locks[0].OmittedContenders, own.OmittedLocks));
+        Assert.Equal(Enumerable.Repeat("root", 20), Client.LockList(new(), root).Locks[0].Users);
+        Assert.Equal(Enumerable.Repeat("", 20), own.Locks[0].Users);
         Assert.Throws<RpcException>(() => Client.LockList(new()));
     }
 

@@ -77,8 +77,8 @@ internal sealed class CallReportService(ServiceContext services) : Protocol.Obse
         Job job = services.AccountOf(context).StartJob();
         await job.TurnAsync();
         string? reader = services.Member.Auth.IsRestricted(user) ? user ?? throw EtcdErrors.UserNameEmpty : null;
-        var scan = new LockAndElectionFinder(services.Member, (key, end) => MayRead(reader, key, end), job,
-            context.CancellationToken);
+        var scan = new LockAndElectionFinder(services.Member, (key, end) => MayRead(reader, key, end),
+            await ReaderAsync(context).ConfigureAwait(false), job, context.CancellationToken);
         LockListResponse response = await scan.RunAsync().ConfigureAwait(false);
         response.Header = services.Header();
         return response;
