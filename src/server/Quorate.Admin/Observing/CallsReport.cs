@@ -12,6 +12,8 @@ namespace Quorate.Admin.Observing;
 internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse? Response, string Error)> members,
     CallListRequest request)
 {
+    public const string OlderCallsNote = "Older calls match as well; raise --limit, or select with --kind, to see them.";
+
     private readonly (string Member, CallListResponse Response)[] _responses =
         [.. members.Where(each => each.Response is not null)
             .Select(each => (CallReportText.NameOf(each.Member), each.Response!))];
@@ -74,7 +76,7 @@ internal sealed class CallsReport(IReadOnlyList<(Member Member, CallListResponse
 
         if (_responses.Any(each => each.Response.More) || _responses.Sum(each => each.Response.Records.Count) > Records.Length)
         {
-            yield return "Older calls match as well; raise --limit, or select with --kind, to see them.";
+            yield return OlderCallsNote;
         }
 
         if (request is { Key.IsEmpty: false, RangeEnd.IsEmpty: true }
