@@ -1,9 +1,12 @@
-import { addressFault, ApiError, refreshSession } from './parts/api.js';
+import { addressFault, ApiError } from './parts/api.js';
+import { fromParameter } from './parts/bytes.js';
 import { fill, h } from './parts/dom.js';
 import { clearGaps, faultView, optional } from './parts/fault.js';
 import { clusterView, identify } from './parts/identity.js';
 import { beginPage, drawAccount } from './parts/login.js';
+import { isReadOnly } from './parts/mode.js';
 import { dismissDialogs, notify } from './parts/notice.js';
+import { mayChangeAny, mayReadAny, refreshRights, under } from './parts/rights.js';
 import { here, link } from './parts/route.js';
 
 /**
@@ -12,16 +15,30 @@ import { here, link } from './parts/route.js';
  * @typedef {(page: HTMLElement, parameters: URLSearchParams, signal: AbortSignal) => void | Promise<void>} View
  */
 
-/** @type {Record<string, { title: string, load: () => Promise<{ view: View }>, under?: string }>} */
+/**
+ * @typedef {object} Page
+ * @property {string} title
+ * @property {() => Promise<{ view: View }>} load
+ * @property {string} [under] The entry of the navigation to which it belongs, if it has none of its own.
+ * @property {() => boolean} [isOffered] Whether the navigation has it.
+ * @property {(prefix: Uint8Array) => boolean} [mayWrite] For a page whose only purpose is to write.
+ */
+
+/** @type {Record<string, Page>} */
 const views = {
   members: { title: 'Members', load: () => import('./views/members.js') },
-  keys: { title: 'Keys', load: () => import('./views/keys.js') },
+  keys: { title: 'Keys', load: () => import('./views/keys.js'), isOffered: mayReadAny },
   key: { title: 'Key', load: () => import('./views/key.js'), under: 'keys' },
   changes: { title: 'Changes', load: () => import('./views/changes.js'), under: 'keys' },
-  undo: { title: 'Undo', load: () => import('./views/undo.js'), under: 'keys' },
-  import: { title: 'Import', load: () => import('./views/import.js'), under: 'keys' },
+  undo: {
+    title: 'Undo',
+    load: () => import('./views/undo.js'),
+    under: 'keys',
+    mayWrite: (prefix) => mayChangeAny(under(prefix)),
+  },
+  import: { title: 'Import', load: () => import('./views/import.js'), under: 'keys', mayWrite: () => mayChangeAny() },
   sizes: { title: 'Sizes', load: () => import('./views/sizes.js') },
-  watch: { title: 'Watch', load: () => import('./views/watch.js') },
+  watch: { title: 'Watch', load: () => import('./views/watch.js'), isOffered: mayReadAny },
   leases: { title: 'Leases and locks', load: () => import('./views/leases.js') },
   users: { title: 'Users and roles', load: () => import('./views/users.js') },
   limits: { title: 'Limits', load: () => import('./views/limits.js') },
@@ -32,6 +49,17 @@ const views = {
 
 const page = /** @type {HTMLElement} */ (document.getElementById('main'));
 let leaving = new AbortController();
+
+/** @param {string} current */
+function drawNavigation(current) {
+  fill(
+    /** @type {HTMLElement} */ (document.getElementById('nav')),
+    Object.entries(views)
+      .filter(([, each]) => !each.under && (each.isOffered?.() ?? true))
+      .map(([name, each]) => h('a', { href: link(name), 'aria-current': name === current && 'page' }, each.title)),
+  );
+  document.querySelector('#nav [aria-current=page]')?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
+}
 
 async function draw() {
   if (addressFault) {
@@ -49,24 +77,28 @@ async function draw() {
   const { signal } = leaving;
   const current = known.under ?? (views[place.view] ? place.view : 'members');
   document.title = `${known.title} – Quorate console`;
-  fill(
-    /** @type {HTMLElement} */ (document.getElementById('nav')),
-    Object.entries(views)
-      .filter(([, each]) => !each.under)
-      .map(([name, each]) => h('a', { href: link(name), 'aria-current': name === current && 'page' }, each.title)),
-  );
-  document.querySelector('#nav [aria-current=page]')?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
-  const [{ view }] = await Promise.all([known.load(), optional('your rights', refreshSession())]);
+  drawNavigation(current);
+  const couldRead = mayReadAny();
+  const [{ view }] = await Promise.all([known.load(), optional('your rights', refreshRights())]);
   drawAccount();
   void identify().then(() => fill(/** @type {HTMLElement} */ (document.getElementById('cluster')), clusterView()));
   if (signal.aborted) {
     return;
   }
 
+  if (mayReadAny() !== couldRead) {
+    drawNavigation(current);
+  }
+
   // Each view gets a new element. A view that still waits for a response when the user leaves it can then not write into the next
   // one.
   const content = h('div');
   fill(page, content);
+  if (!isReadOnly && known.mayWrite?.(fromParameter(place.parameters.get('prefix') ?? '')) === false) {
+    fill(content, h('div', { class: 'head' }, h('h1', {}, known.title)), h('p', {}, 'You may not change these keys.'));
+    return;
+  }
+
   try {
     await view(content, place.parameters, signal);
   } catch (error) {

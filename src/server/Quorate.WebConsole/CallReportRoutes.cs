@@ -11,6 +11,7 @@ namespace Quorate.WebConsole;
 internal static class CallReportRoutes
 {
     private const int MaxRows = 100;
+    private const int MaxCalls = 1000;
 
     public static async Task<JsonObject> TopAsync(ConsoleCall call)
     {
@@ -49,9 +50,13 @@ internal static class CallReportRoutes
             RangeEnd = ByteString.FromBase64(call.Text("end")),
             User = call.Text("user"),
             Kinds = { CallsReport.ParseKinds(call.Text("kind").Split(',')) ?? throw new ArgumentException("unknown kind") },
-            Limit = ReadNumber(call, "limit", MaxRows),
+            Limit = ReadNumber(call, "limit", MaxCalls),
         };
         CallsReport report = await CallsReport.ReadAsync(call.Client, request, call.Cancellation);
+
+        // The page has its own controls in place of the flags that the note on older calls names.
+        List<string> notes = [.. report.Gaps()];
+        bool hasOlder = notes.Remove(CallsReport.OlderCallsNote);
         return new JsonObject
         {
             ["titles"] = HealthVerdictJson.Texts(CallRowFormatter.Titles(report.IsAboutSlowCalls)),
@@ -59,7 +64,8 @@ internal static class CallReportRoutes
                 HealthVerdictJson.Texts(CallRowFormatter.CellsOf(each.Member, each.Call, report.IsAboutSlowCalls,
                     isHex: false)))]),
             ["causes"] = HealthVerdictJson.Texts(report.Causes),
-            ["notes"] = HealthVerdictJson.Texts(report.Gaps()),
+            ["notes"] = HealthVerdictJson.Texts(notes),
+            ["hasOlder"] = hasOlder,
             ["start"] = report.NoteOnStart(),
         };
     }

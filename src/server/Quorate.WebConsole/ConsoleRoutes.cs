@@ -35,6 +35,7 @@ internal static class ConsoleRoutes
         ["relay"] = new(MemberRelayRoute.CallAsync) { IsRepeatable = false },
         ["members"] = new(MemberRoutes.ListAsync),
         ["members/join"] = new(MemberRoutes.PlanJoinAsync),
+        ["members/start"] = new(MemberRoutes.PlanStartAsync),
         ["members/add"] = new(MemberRoutes.AddAsync, Writes: true),
         ["members/replace"] = new(MemberRoutes.ReplaceAsync, Writes: true),
         ["top"] = new(CallReportRoutes.TopAsync, new LargeRequestLimiter(MaxReports)),

@@ -48,6 +48,16 @@ internal static class MemberRoutes
         return new JsonObject { ["command"] = HealthVerdictJson.Texts(newcomer.JoinCommand(urls)) };
     }
 
+    /// <summary>Returns the command line of a member that was added, and waits to be started. It changes nothing.</summary>
+    public static async Task<JsonObject> PlanStartAsync(ConsoleCall call)
+    {
+        MemberInfo[] members = Sort((await ReadMembersAsync(call)).Members);
+        MemberStartCommand newcomer = await ReadNewcomerAsync(call, members);
+        MemberInfo waiting = FindWaiting(members, newcomer)
+            ?? throw new ArgumentException("This member was removed meanwhile.");
+        return DescribeStart(newcomer, new MemberAddition(waiting, members));
+    }
+
     /// <summary>Adds a member unless it waits to be started already, and returns a command that Go etcd accepts too.</summary>
     public static async Task<JsonObject> AddAsync(ConsoleCall call)
     {
@@ -55,13 +65,28 @@ internal static class MemberRoutes
         MemberStartCommand newcomer = await ReadNewcomerAsync(call, members);
         if (newcomer.PeerUrl.Length == 0)
         {
-            throw new ArgumentException("Without --join, the cluster needs the peer URL first.");
+            throw new ArgumentException("To add it now, the cluster needs its peer URL.");
         }
 
-        MemberAddition addition = Array.Find(members, member => member.PeerUrls.Contains(newcomer.PeerUrl)) is { } waiting
-            ? new(waiting, members) : await AddAsync(call, newcomer);
-        return new JsonObject { ["command"] = HealthVerdictJson.Texts(newcomer.StartCommand(addition)) };
+        if (FindWaiting(members, newcomer) is not { } waiting)
+        {
+            return DescribeStart(newcomer, await AddAsync(call, newcomer));
+        }
+
+        if (waiting.IsLearner != newcomer.IsLearner)
+        {
+            string role = waiting.IsLearner ? "learner" : "voter";
+            throw new ArgumentException($"A {role} with this peer URL waits to be started. Start it, or remove it first.");
+        }
+
+        return DescribeStart(newcomer, new MemberAddition(waiting, members));
     }
+
+    private static MemberInfo? FindWaiting(MemberInfo[] members, MemberStartCommand newcomer) =>
+        Array.Find(members, member => member.PeerUrls.Contains(newcomer.PeerUrl));
+
+    private static JsonObject DescribeStart(MemberStartCommand newcomer, MemberAddition addition) =>
+        new() { ["command"] = HealthVerdictJson.Texts(newcomer.StartCommand(addition)) };
 
     private static async Task<MemberAddition> AddAsync(ConsoleCall call, MemberStartCommand newcomer)
     {

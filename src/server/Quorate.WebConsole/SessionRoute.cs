@@ -2,6 +2,7 @@ using System.Text.Json.Nodes;
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
+using Quorate.Protocol.Transport.Tls;
 
 namespace Quorate.WebConsole;
 
@@ -23,12 +24,18 @@ internal static class SessionRoute
         {
             session["canLogIn"] = false;
             session["user"] = call.Client.Options.User ?? "";
+            session["certifiedUser"] = CertifiedUserOf(call.Client.Options);
             session["endpoints"] = string.Join(',', call.Client.Options.Endpoints);
             session["flags"] = HealthVerdictJson.Texts(flags);
         }
 
         return session;
     }
+
+    /// <summary>Returns the name in the client's certificate; empty if there is none, or a token names the user.</summary>
+    private static string CertifiedUserOf(EtcdClientOptions options) =>
+        options is { Token: null, Tls: FileTlsOptions { Client.Own: { } own } }
+            ? CertifiedName.Of(own.Read().TargetCertificate).Text : "";
 
     /// <summary>
     /// Whether the endpoint that the client would call next reports that it has no leader. After such a report, the other

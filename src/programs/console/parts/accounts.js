@@ -5,7 +5,7 @@ import { told } from './command.js';
 import { choice, h } from './dom.js';
 import { askForm } from './form.js';
 import { confirm, notify } from './notice.js';
-import { nameOf, readPermissions, verbsOf } from './permissions.js';
+import { nameOf, POWERS, readPermissions, verbsOf } from './permissions.js';
 
 /**
  * @typedef {import('./permissions.js').Permission} Permission
@@ -236,7 +236,7 @@ const holdersOf = ({ users }, role) =>
 /** @type {(accounts: Accounts, role: string) => string} */
 function permissionsOf({ permissions }, role) {
   const held = permissions.filter((each) => each.role === role).map((each) => `${verbsOf(each)} ${nameOf(each)}`);
-  return role === 'root' ? 'The role may do everything.' : `The role may now: ${held.join('; ') || 'do nothing'}`;
+  return `The role may now: ${[POWERS.get(role) ?? [], held].flat().join('; ') || 'do nothing'}`;
 }
 
 /** @param {{ key: Uint8Array, end: Uint8Array }} keys */

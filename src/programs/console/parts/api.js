@@ -78,6 +78,8 @@ export const session = {
   user: '',
   token: '',
   password: /** @type {string | null} */ (null),
+  /** The name in the certificate of `etcdctl console`. */
+  certifiedUser: '',
   isRoot: false,
   lacksLeader: false,
   /** False if the host has the credentials. */
@@ -95,14 +97,17 @@ export const session = {
 export async function refreshSession() {
   const { user } = session;
 
-  // Without the routes, all buttons are offered, and the member refuses what the user may not do.
-  const found = await backend('session').catch((error) => (session.hasRoutes ? Promise.reject(error) : { isRoot: true }));
+  // Without the routes, only the roles of a user who has logged in tell whether that is root.
+  const guess = user ? {} : { isRoot: true };
+  const found = await backend('session').catch((error) => (session.hasRoutes ? Promise.reject(error) : guess));
   Object.assign(session, user === session.user ? found : {});
 }
 
 export const observer = {
-  /** @type {() => Promise<boolean>} Opens the dialog for a login, and tells whether there is one now. main.js sets it. */
+  /** @type {() => Promise<boolean>} Opens the dialog for a login, and tells whether there is one now. login.js sets it. */
   askForLogin: async () => false,
+  /** Is told of each request that is refused for lack of a permission. */
+  onDenied: () => {},
 };
 
 /** @type {(name: string, password: string) => Promise<string>} */
@@ -149,6 +154,10 @@ export async function withLogin(request) {
     try {
       return await request();
     } catch (error) {
+      if (error instanceof ApiError && error.message.includes('permission denied')) {
+        observer.onDenied();
+      }
+
       if (!(error instanceof ApiError && error.wantsLogin)) {
         throw error;
       }
@@ -368,32 +377,4 @@ export async function range(key, { end, limit, revision, keysOnly, countOnly, ma
     more: answer.more ?? false,
     revision: Number(answer.header?.revision ?? 0),
   };
-}
-
-/**
- * Writes only if a key is still as the user saw it. A browser sends a request again if its connection closes before the response.
- * The condition then fails because of the first attempt, so a key that is already as the operation leaves it counts as written.
- *
- * @param {Uint8Array} key
- * @param {number} modified The revision of the value that was seen; 0 for none.
- * @param {{ request_put?: Record<string, unknown>, request_delete_range?: object }} operation The request to make then.
- * @returns {Promise<{ done: boolean, revision: number, now: KeyValue | null }>} With what is there if the condition failed.
- */
-export async function writeIfUnchanged(key, modified, operation) {
-  const name = toBase64(key);
-  const answer = await call('/v3/kv/txn', {
-    compare: [{ key: name, target: 'MOD', result: 'EQUAL', mod_revision: String(modified) }],
-    success: [operation],
-    failure: [{ request_range: { key: name } }],
-  });
-  if (answer.succeeded) {
-    return { done: true, revision: Number(answer.header.revision), now: null };
-  }
-
-  const [found] = answer.responses[0].response_range.kvs ?? [];
-  const put = operation.request_put;
-  const hasValue = put?.ignore_value || put?.value === (found?.value ?? '');
-  const hasLease = put?.ignore_lease || (put?.lease ?? '0') === (found?.lease ?? '0');
-  const done = put ? Boolean(found && hasValue && hasLease) : !found;
-  return { done, revision: Number(found?.mod_revision ?? answer.header.revision), now: found ? toKeyValue(found) : null };
 }

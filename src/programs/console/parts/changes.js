@@ -1,7 +1,7 @@
 import { ApiError, backend, call, session, UNAVAILABLE } from './api.js';
 import { administer, judgedMembers } from './cluster.js';
 import { copyable, quote, tell, told } from './command.js';
-import { addAtGateway, callMember } from './direct.js';
+import { addAtGateway, callMember, planStartAtGateway } from './direct.js';
 import { fill, h } from './dom.js';
 import { ask, confirm, inform, notify } from './notice.js';
 
@@ -54,14 +54,22 @@ export async function remove(member) {
   if (member.obstacle) {
     await inform(`${label} cannot be removed`, h('p', {}, member.obstacle));
   } else if (await confirm(`Remove ${label}?`, 'Remove', h('p', {}, effect))) {
-    await administer(() => call('/v3/cluster/member/remove', { ID: member.decimal }));
+    await administer(async () => {
+      // The page may be many seconds old, above all while another member hangs.
+      const obstacle = (await judgedMembers()).list.find(({ id }) => id === member.id)?.obstacle;
+      if (obstacle) {
+        throw new ApiError(`${label} was not removed. ${obstacle}`, UNAVAILABLE);
+      }
+
+      await call('/v3/cluster/member/remove', { ID: member.decimal });
+    });
     told('member', 'remove', member.id);
     notify(`${label} was removed.`);
   }
 }
 
-/** @type {(newcomer: Newcomer) => Promise<{ command: string[] }>} A member that waits to be started is not added again. */
-const addMember = (newcomer) => (session.hasRoutes ? backend('members/add', newcomer) : addAtGateway(newcomer));
+/** @type {(newcomer: Newcomer) => Promise<{ command: string[] }>} For a member that waits to be started. It changes nothing. */
+const planStart = (newcomer) => (session.hasRoutes ? backend('members/start', newcomer) : planStartAtGateway(newcomer));
 
 export async function add() {
   const addNow = async (/** @type {Newcomer} */ newcomer) => {
@@ -73,7 +81,7 @@ export async function add() {
       throw new Error('Nothing was added.');
     }
 
-    const added = await administer(() => addMember(newcomer));
+    const added = await administer(() => (session.hasRoutes ? backend('members/add', newcomer) : addAtGateway(newcomer)));
     told('member', 'add', newcomer.name, `--peer-urls=${newcomer.peerUrl}`, ...(newcomer.isLearner ? ['--learner'] : []));
     return added;
   };
@@ -95,7 +103,7 @@ export async function add() {
 /** @param {Member} member One that was added, and has not been started. The cluster does not know its name yet. */
 export const startCommand = ({ peerUrls: [peerUrl] }) =>
   showStart(
-    askForNewcomer('Start a member', 'It was added already.', { peerUrl, isAdded: true }, { 'Show the command': addMember }),
+    askForNewcomer('Start a member', 'It was added already.', { peerUrl, isAdded: true }, { 'Show the command': planStart }),
   );
 
 /** @param {Promise<{ name: string, command: string[] } | null>} answer */
@@ -139,7 +147,8 @@ export async function replace(old) {
         fill(progress, `${step.text}.`);
         if (step.command) {
           const forGo = step.goCommand && h('details', {}, h('summary', {}, 'For Go etcd'), commandView(step.goCommand));
-          fill(commands, h('p', {}, `Start ${name} on its host:`), startView(step.command), forGo);
+          const emptied = `If that host has the data directory of ${old.name}, move it away first. The new member must start empty.`;
+          fill(commands, h('p', {}, `Start ${name} on its host:`), startView(step.command), h('p', {}, emptied), forGo);
         }
       };
       fill(fault);

@@ -1,7 +1,7 @@
 import { ApiError, range, readDocument, UNAVAILABLE } from './api.js';
 import { observeMembers } from './direct.js';
 import { optional } from './fault.js';
-import { notify } from './notice.js';
+import { whilePending } from './notice.js';
 
 /**
  * The members as `etcdctl member status` sees them from the host of the pages.
@@ -107,8 +107,7 @@ export function series(text, name) {
 /** @returns {Promise<string>} The member's metrics as text; empty if it does not tell them. */
 export const metrics = async () => (await optional('the metrics', readDocument('/metrics'))) ?? '';
 
-/** After this long, the page says that it waits for a change, and gives up waiting for a quorum. */
-const PATIENCE_MS = 2000;
+/** After this long, the page gives up waiting for a quorum. */
 const QUORUM_MS = 20_000;
 
 /** With these status codes, a read is refused for another reason than the lack of a quorum: its rights, or an alarm. */
@@ -121,27 +120,19 @@ const OTHER_REFUSALS = [7, 9, 15];
  * @template T
  * @param {() => Promise<T>} send
  */
-export async function administer(send) {
-  /** @type {HTMLElement | undefined} */
-  let notice;
-  const timer = setTimeout(
-    () => (notice = notify('Waiting for the cluster. The change may still take effect.', 'running')),
-    PATIENCE_MS,
-  );
-  try {
-    await range(new Uint8Array(), { countOnly: true, signal: AbortSignal.timeout(QUORUM_MS) }).catch(({ code, message }) => {
-      if (!OTHER_REFUSALS.includes(code)) {
-        throw new ApiError(`Nothing was changed, because the cluster may have no quorum: ${message}`, UNAVAILABLE);
-      }
-    });
-    return await send().catch((error) => {
-      error.message += /timed out|deadline|does not answer|has ended/.test(error.message)
-        ? '. The change may still take effect'
-        : '';
-      throw error;
-    });
-  } finally {
-    clearTimeout(timer);
-    notice?.remove();
-  }
+export const administer = (send) => whilePending(sendWithQuorum(send));
+
+/** @type {<T>(send: () => Promise<T>) => Promise<T>} */
+async function sendWithQuorum(send) {
+  await range(new Uint8Array(), { countOnly: true, signal: AbortSignal.timeout(QUORUM_MS) }).catch(({ code, message }) => {
+    if (!OTHER_REFUSALS.includes(code)) {
+      throw new ApiError(`Nothing was changed, because the cluster may have no quorum: ${message}`, UNAVAILABLE);
+    }
+  });
+  return send().catch((error) => {
+    error.message += /timed out|deadline|does not answer|has ended/.test(error.message)
+      ? '. The change may still take effect'
+      : '';
+    throw error;
+  });
 }

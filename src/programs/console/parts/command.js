@@ -48,12 +48,8 @@ const escape = (bytes) =>
  */
 export const told = (...words) => tell(words);
 
-/**
- * @param {Uint8Array} key
- * @param {Uint8Array} value
- * @param {boolean} keepsLease
- */
-export const toldPut = (key, value, keepsLease) => toldChange(putCommand(key, value, keepsLease ? ['--ignore-lease'] : []));
+/** @type {(key: Uint8Array, value: Uint8Array, flags: string[]) => void} */
+export const toldPut = (key, value, flags) => toldChange(putCommand(key, value, flags));
 
 /**
  * @param {Uint8Array} key

@@ -76,21 +76,50 @@ export async function callMember(member, path, request = {}, signal) {
 }
 
 /**
- * Adds a member unless it waits to be started already, and returns the settings that `etcdctl member add` prints.
+ * Adds a member unless it waits to be started already, and returns its command.
  *
  * @param {import('./changes.js').Newcomer} newcomer
  */
-export async function addAtGateway({ name, peerUrl, clientUrl, isLearner }) {
+export async function addAtGateway(newcomer) {
+  const { waiting, others } = await findPlace(newcomer);
+  if (!waiting) {
+    await call('/v3/cluster/member/add', { peerURLs: [newcomer.peerUrl], isLearner: newcomer.isLearner });
+  } else if (waiting.isLearner !== newcomer.isLearner) {
+    const role = waiting.isLearner ? 'learner' : 'voter';
+    throw new ApiError(`A ${role} with this peer URL waits to be started. Start it, or remove it first.`, 3);
+  }
+
+  return describeStart(newcomer, others);
+}
+
+/** @param {import('./changes.js').Newcomer} newcomer One that waits to be started. */
+export async function planStartAtGateway(newcomer) {
+  const { waiting, others } = await findPlace(newcomer);
+  if (!waiting) {
+    throw new ApiError('This member was removed or started meanwhile.', 3);
+  }
+
+  return describeStart(newcomer, others);
+}
+
+/** @param {import('./changes.js').Newcomer} newcomer */
+async function findPlace({ name, peerUrl }) {
   const all = await listAtGateway();
-  const others = all.filter((each) => each.name || !each.peerUrls.includes(peerUrl));
-  if (others.some((each) => each.name === name)) {
+  if (all.some((each) => each.name === name)) {
     throw new ApiError(`The member ${name} has this name.`, 3);
   }
 
-  if (others.length === all.length) {
-    await call('/v3/cluster/member/add', { peerURLs: [peerUrl], isLearner });
-  }
+  const waiting = all.find((each) => !each.name && each.peerUrls.includes(peerUrl));
+  return { waiting, others: all.filter((each) => each !== waiting) };
+}
 
+/**
+ * Returns the settings that `etcdctl member add` prints.
+ *
+ * @param {import('./changes.js').Newcomer} newcomer
+ * @param {Listed[]} others
+ */
+function describeStart({ name, peerUrl, clientUrl }, others) {
   const peers = others.flatMap((each) => each.peerUrls.map((url) => `${each.name || each.id}=${url}`));
   const flags = {
     '--name': name,

@@ -122,26 +122,38 @@ export const nextClick = (signal) =>
     signal.addEventListener('abort', resolve, { once: true });
   });
 
+const OVERDUE_MS = 2000;
+
 /**
  * Runs work at once and then at an interval, even after it has failed, but not while the page is hidden. Each pause is at least
  * as long as the work took, so that a slow cluster is asked less often. After an authentication error it waits for a click,
- * because each retry would cost an audit record or a password hash.
+ * because each retry would cost an audit record or a password hash. While the work is overdue or has failed, the page says so, and
+ * shows nothing as good.
  *
  * @param {() => Promise<void>} work
  * @param {number} interval Milliseconds.
  * @param {AbortSignal} signal
- * @param {Element} fault Shows the error until the work succeeds again.
+ * @param {Element} fault Shows the error until the work succeeds again. Its parent holds what the work draws.
  */
 export async function repeat(work, interval, signal, fault) {
   while (!signal.aborted) {
     const began = performance.now();
     if (!document.hidden) {
+      const since = new Date().toLocaleTimeString();
+      const overdue = setTimeout(() => {
+        fault.parentElement?.classList.add('stale');
+        if (!fault.hasChildNodes()) {
+          fill(fault, `This may be out of date: the cluster has not answered since ${since}.`);
+        }
+      }, OVERDUE_MS);
       const error = await work().then(
         () => null,
         (reason) => reason,
       );
+      clearTimeout(overdue);
       const isRefused = error?.isRefusedLogin;
       if (!signal.aborted) {
+        fault.parentElement?.classList.toggle('stale', Boolean(error));
         fill(fault, error && `${error.message}. The page shows what was known last.`, isRefused && ' Click on it to retry.');
       }
 

@@ -1,12 +1,12 @@
-import { session, writeIfUnchanged } from './api.js';
-import { fromHex, showLines, toBase64, toBytes, toHex, toParameter, toText } from './bytes.js';
-import { toldPut } from './command.js';
+import { fromHex, showLines, toBytes, toHex, toParameter, toText } from './bytes.js';
 import { diffView } from './diff.js';
 import { fill, h } from './dom.js';
-import { findJsonError, formatJson, parseJson } from './json.js';
+import { findJsonError, formatJson } from './json.js';
 import { ask, notify, unfinished } from './notice.js';
+import { mayChange } from './rights.js';
 import { here, link, redraw } from './route.js';
 import { typeOf } from './values.js';
+import { putValue } from './writes.js';
 
 /** @typedef {import('./api.js').KeyValue} KeyValue */
 
@@ -21,16 +21,13 @@ import { typeOf } from './values.js';
 const EXCERPT = 30;
 
 /** How an object or an array begins. A section of an INI file does not match. */
-const JSON_START = /^\s*(\{|\[\s*[[{"\d])/;
+const JSON_START = /^\s*(\{|\[\s*([[{"\d]|-\d|\w+\s*,)|\[ *\r?\n)/;
 
-/** @type {Map<string, { seen: KeyValue | null, form: Form }>} Edits that are neither saved nor cancelled, by user and key. */
+/** @type {Map<string, { seen: KeyValue | null, form: Form }>} Edits that are neither saved nor cancelled, by key. */
 const drafts = new Map();
 
 /** @param {Uint8Array} key */
-const draftName = (key) => `${toHex(key)} ${session.user}`;
-
-/** @param {Uint8Array} key */
-export const hasDraft = (key) => drafts.has(draftName(key));
+export const hasDraft = (key) => drafts.has(toHex(key));
 
 /**
  * A value is edited as text only if the text field returns it unchanged. The field turns every line ending into \n, so a value
@@ -62,9 +59,11 @@ function formOf(value) {
  * @param {AbortSignal} signal
  */
 export function drawEditor(place, key, current, signal) {
-  const name = draftName(key);
+  const name = toHex(key);
   const { seen, form } = drafts.get(name) ?? { seen: current, form: formOf(current?.value ?? new Uint8Array()) };
   const { text, title, toValue } = form;
+  const old = seen?.value ?? new Uint8Array();
+  const wasJson = typeOf(old) === 'JSON' || JSON_START.test(toText(old) ?? '');
   const keep = () => (drafts.set(name, { seen, form: { ...form, text: field.value } }), unfinished.add(name));
   const close = () => (drafts.delete(name), unfinished.delete(name), signal.aborted || reopen(key));
   const field = h('textarea', { rows: 16, spellcheck: false, dir: 'ltr', value: text, oninput: keep });
@@ -79,18 +78,54 @@ export function drawEditor(place, key, current, signal) {
       return;
     }
 
-    const old = seen?.value ?? new Uint8Array();
-    const isMeantAsJson = typeOf(old) === 'JSON' || JSON_START.test(toText(old) ?? '') || JSON_START.test(field.value);
+    const isMeantAsJson = wasJson || JSON_START.test(field.value);
     if (isMeantAsJson && !(await acceptsAsJson(field, toText(value) ?? '', toValue !== fromHex))) {
       return;
     }
 
+    const draft = drafts.get(name);
+    setSaving(true);
     try {
-      if (await write(key, seen, value)) {
+      // The user may have left the page meanwhile, returned, and typed more.
+      if ((await write(key, seen, value, seen?.lease ?? '0')) && drafts.get(name) === draft) {
         close();
+        return;
       }
     } catch (error) {
-      fill(fault, /** @type {Error} */ (error).message);
+      const { message } = /** @type {Error} */ (error);
+      fill(fault, message);
+      if (signal.aborted) {
+        notify(`Saving has failed: ${message}`, 'error');
+      }
+    }
+
+    setSaving(false);
+    field.focus();
+  };
+  const format = () => {
+    const error = findJsonError(field.value);
+    fill(fault, error && `This is not valid JSON. ${describeError(field.value, error)}`);
+    if (error) {
+      field.setSelectionRange(error.at, error.at);
+      field.focus();
+    } else {
+      field.value = formatJson(field.value);
+      keep();
+    }
+  };
+  const saveButton = h('button', { class: 'main' }, 'Save');
+  const buttons = h(
+    'fieldset',
+    { class: 'buttons' },
+    mayChange({ key }) ? saveButton : h('span', { class: 'bad' }, 'You may no longer change this key.'),
+    h('button', { type: 'button', onclick: close }, 'Cancel'),
+    toValue !== fromHex && wasJson && h('button', { type: 'button', onclick: format }, 'Format'),
+  );
+  const setSaving = (/** @type {boolean} */ isSaving) => {
+    field.readOnly = buttons.disabled = isSaving;
+    fill(saveButton, isSaving ? 'Saving…' : 'Save');
+    if (isSaving) {
+      fill(fault);
     }
   };
   fill(
@@ -101,17 +136,16 @@ export function drawEditor(place, key, current, signal) {
       h('label', {}, title, field),
       showLines(text) !== text && h('p', { class: 'hint' }, 'This text has characters that cannot be seen here.'),
       fault,
-      h(
-        'div',
-        { class: 'buttons' },
-        h('button', { class: 'main' }, 'Save'),
-        h('button', { type: 'button', onclick: close }, 'Cancel'),
-        parseJson(text) instanceof Object &&
-          h('button', { type: 'button', onclick: () => ((field.value = formatJson(field.value)), keep()) }, 'Format'),
-      ),
+      buttons,
     ),
   );
   field.focus();
+}
+
+/** @type {(text: string, error: { at: number, expected: string }) => string} */
+function describeError(text, { at, expected }) {
+  const lines = text.slice(0, at).split('\n');
+  return `Line ${lines.length}, column ${[...lines[lines.length - 1]].length + 1}: expected ${expected}.`;
 }
 
 /**
@@ -128,12 +162,11 @@ async function acceptsAsJson(field, value, isInField) {
     return true;
   }
 
-  const { at, expected } = error;
-  const lines = text.slice(0, at).split('\n');
-  const before = [...lines[lines.length - 1]];
+  const { at } = error;
+  const before = [...(text.slice(0, at).split('\n').at(-1) ?? '')];
   const rest = text.slice(at, at + EXCERPT).split('\n')[0];
   const isWanted = await ask('This is not valid JSON', (/** @type {(result: boolean | null) => void} */ close) => [
-    h('p', {}, `Line ${lines.length}, column ${before.length + 1}: expected ${expected}.`),
+    h('p', {}, describeError(text, error)),
     h('pre', { dir: 'ltr' }, before.slice(-EXCERPT).join(''), h('mark', {}, rest || ' ')),
     h(
       'div',
@@ -154,15 +187,17 @@ async function acceptsAsJson(field, value, isInField) {
  * @param {Uint8Array} key
  * @param {KeyValue | null} seen
  * @param {Uint8Array} value
+ * @param {string} formerLease That of the value from which the edit started.
  * @returns {Promise<boolean>} Whether the edit has ended. If not, it still starts from the same value, so a conflict comes up again.
  */
-async function write(key, seen, value) {
-  const put = {
-    request_put: { key: toBase64(key), value: toBase64(value), ignore_lease: seen !== null && seen.lease !== '0' },
-  };
-  const { done, revision, now } = await writeIfUnchanged(key, seen?.modified ?? 0, put);
+async function write(key, seen, value, formerLease) {
+  const outcome = await putValue(key, value, seen, formerLease);
+  if (!outcome) {
+    return false;
+  }
+
+  const { done, revision, now } = outcome;
   if (done) {
-    toldPut(key, value, put.request_put.ignore_lease);
     notify(now ? `The key already has this value, since revision ${revision}.` : `Saved at revision ${revision}.`);
     return true;
   }
@@ -183,7 +218,7 @@ async function write(key, seen, value) {
       h('button', { class: 'danger', onclick: () => close(true) }, 'Save mine over it'),
     ),
   ]);
-  return overwrites ? write(key, now, value) : overwrites === false;
+  return overwrites ? write(key, now, value, formerLease) : overwrites === false;
 }
 
 /** @param {Uint8Array} key Returns the parameters of its page, which keeps the separator of the current one. */

@@ -1,11 +1,12 @@
-import { ApiError, call, ifError, PERMISSION_DENIED, writeIfUnchanged } from './api.js';
-import { compare, counted, fromBase64, show, toBase64, toHexId } from './bytes.js';
+import { ApiError, call, ifError, PERMISSION_DENIED } from './api.js';
+import { compare, counted, show, toBase64, toHexId } from './bytes.js';
 import { chain, commandOf, toldChange } from './command.js';
 import { fill, h } from './dom.js';
 import { askForm, durationField } from './form.js';
 import { confirm, notify } from './notice.js';
 import { redraw } from './route.js';
 import { clock, duration } from './times.js';
+import { readLease, write, writeIfUnchanged } from './writes.js';
 
 /**
  * The dialogs that change when keys expire: a time to live for a key, its removal, and the revocation of a lease.
@@ -33,7 +34,7 @@ export async function giveTimeToLive(seen) {
     when,
   ];
   await askForm('Delete this key after some time?', fields, { action: 'Let it expire', isDangerous: true }, async (closed) => {
-    const { ID, TTL } = await call('/v3/lease/grant', { TTL: String(field.seconds()) });
+    const { ID, TTL } = await write('/v3/lease/grant', { TTL: String(field.seconds()) });
 
     // Revoking the lease would delete the key if the put was applied after all. After any doubt, it is left to expire.
     const discard = () => call('/v3/lease/revoke', { ID }).catch(() => {});
@@ -115,7 +116,7 @@ export async function revoke(ID) {
   const now = await readKeys(ID);
   if (now.length === shown.length && now.every((key, index) => compare(key, shown[index]) === 0)) {
     // If the lease is not found, it has just expired, or the browser has sent the request twice.
-    await call('/v3/lease/revoke', { ID }).catch(ifError(/lease not found/, null));
+    await write('/v3/lease/revoke', { ID }).catch(ifError(/lease not found/, null));
     toldChange(commandOf(['lease', 'revoke', id]));
     notify(`The lease has ended, with ${counted(now.length, 'key')}.`);
   } else {
@@ -127,10 +128,14 @@ export async function revoke(ID) {
 
 /** @type {(ID: string) => Promise<Uint8Array[]>} In their order. */
 async function readKeys(ID) {
-  const { keys = [], TTL = '0' } = await call('/v3/lease/timetolive', { ID, keys: true });
-  if (Number(TTL) < 0) {
+  const lease = await readLease(ID);
+  if (!lease) {
+    throw new ApiError('The lease has keys that you may not read.', PERMISSION_DENIED);
+  }
+
+  if (lease.left < 0) {
     throw new ApiError('The lease has already ended.', 5);
   }
 
-  return keys.map(fromBase64).sort(compare);
+  return lease.keys.sort(compare);
 }

@@ -1,5 +1,6 @@
 import { session } from './api.js';
-import { fill, h } from './dom.js';
+import { h } from './dom.js';
+import { readableView } from './rights.js';
 
 /**
  * Explains why a view is empty. A user who lacks a permission also gets links to the keys that they may read.
@@ -7,13 +8,7 @@ import { fill, h } from './dom.js';
  * @param {Error} error
  */
 export function faultView(error) {
-  const hint = h('div');
-  if (session.user && error.message.includes('permission denied')) {
-    void import('./permissions.js')
-      .then(({ readable }) => readable())
-      .then((links) => fill(hint, `${session.user} may read:`, h('ul', {}, links.length ? links : h('li', {}, 'nothing'))));
-  }
-
+  const hint = error.message.includes('permission denied') && readableView();
   return h('div', { role: 'alert' }, h('p', { class: 'fault' }, error.message), hint);
 }
 
@@ -36,12 +31,18 @@ export async function optional(subject, request) {
 
   // A user without a login or a permission is told so by the page itself.
   if (error && error.name !== 'AbortError' && !error.wantsLogin && !error.message.includes('permission denied')) {
-    const line = h('p', { class: 'fault' }, `Could not read ${subject}: ${error.message}`);
-    gaps.set(subject, line);
-    document.getElementById('gaps')?.append(line);
+    showGap(subject, `Could not read ${subject}: ${error.message}`);
   }
 
   return result;
+}
+
+/** @type {(subject: string, ...content: import('./dom.js').Child[]) => void} Shows a line above the page until that is left. */
+export function showGap(subject, ...content) {
+  const line = h('p', { class: 'fault' }, content);
+  gaps.get(subject)?.remove();
+  gaps.set(subject, line);
+  document.getElementById('gaps')?.append(line);
 }
 
 export const clearGaps = () => gaps.forEach((line) => line.remove());

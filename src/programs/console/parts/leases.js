@@ -1,5 +1,7 @@
-import { call, ifError, range, toKeyValue } from './api.js';
+import { call, range, toKeyValue } from './api.js';
 import { endOfPrefix, fromBase64, toBytes, toHexId, toText } from './bytes.js';
+import { mayUseLease } from './rights.js';
+import { readLease } from './writes.js';
 
 /**
  * @typedef {object} Lease
@@ -7,6 +9,7 @@ import { endOfPrefix, fromBase64, toBytes, toHexId, toText } from './bytes.js';
  * @property {string} id Hexadecimal.
  * @property {number} left Seconds, when it was read; negative if it has ended.
  * @property {boolean} isDenied Whether the user may not read its keys, and so knows nothing of it.
+ * @property {boolean} mayRevoke
  * @property {number} granted Seconds.
  * @property {Uint8Array[]} keys The first few.
  * @property {number} keyCount
@@ -16,6 +19,7 @@ import { endOfPrefix, fromBase64, toBytes, toHexId, toText } from './bytes.js';
  * @typedef {object} Lock A lock or an election. Clients put a key `name/lease`, and the one that was created first holds it.
  * @property {Uint8Array} name
  * @property {import('./api.js').KeyValue[]} contenders The holder first.
+ * @property {string[]} [users] Those of the contenders' leases, as far as the member tells them.
  * @property {number} omitted Further contenders.
  */
 
@@ -42,37 +46,41 @@ export class LeaseReader {
     /** @type {{ leases?: { ID: string }[] }} */
     const { leases = [] } = await call('/v3/lease/leases', {}, this.options);
     const ids = new Set(leases.map(({ ID }) => ID));
-    this.known = new Map([...this.known].filter(([id]) => ids.has(id)));
+    this.keepOnly(ids);
     return [...ids].sort((one, other) => one.length - other.length || (one < other ? -1 : 1));
   }
 
+  /** @param {Set<string>} ids */
+  keepOnly(ids) {
+    this.known = new Map([...this.known].filter(([id]) => ids.has(id)));
+  }
+
   /**
-   * Reads those of some leases that were read longest ago.
+   * Reads those of some leases that were read longest ago. One that was refused is left out, because each refusal is audited.
    *
    * @param {string[]} ids
    * @param {number} most
    */
   async read(ids, most) {
     const turnOf = (/** @type {string} */ id) => this.known.get(id)?.turn ?? 0;
-    const due = [...new Set(ids)].sort((one, other) => turnOf(one) - turnOf(other)).slice(0, most);
+    const open = [...new Set(ids)].filter((id) => !this.known.get(id)?.isDenied);
+    const due = open.sort((one, other) => turnOf(one) - turnOf(other)).slice(0, most);
     await Promise.all(due.map((id) => this.readOne(id)));
   }
 
   /** @param {string} ID */
   async readOne(ID) {
-    const found = await call('/v3/lease/timetolive', { ID, keys: true }, this.options).catch(
-      ifError(/permission denied/, { isDenied: true }),
-    );
+    const found = await readLease(ID, this.options.signal);
     const id = toHexId(ID);
-    /** @type {Uint8Array[]} */
-    const keys = (found.keys ?? []).map(fromBase64);
+    const { left = 0, granted = 0, keys = [] } = found ?? {};
     const contending = keys.map((key) => toText(key) ?? '').filter((key) => key.endsWith(`/${id}`));
     this.known.set(ID, {
       ID,
       id,
-      left: Number(found.TTL ?? 0),
-      isDenied: Boolean(found.isDenied),
-      granted: Number(found.grantedTTL ?? 0),
+      left,
+      isDenied: !found,
+      mayRevoke: found !== null && mayUseLease(keys),
+      granted,
       keys: keys.slice(0, SHOWN_KEYS),
       keyCount: keys.length,
       locks: contending.map((key) => key.slice(0, -id.length - 1)),
@@ -91,6 +99,7 @@ export class LeaseReader {
         const locks = (found.locks ?? []).map((/** @type {any} */ lock) => ({
           name: fromBase64(lock.name),
           contenders: lock.contenders.map(toKeyValue),
+          users: lock.users,
           omitted: Number(lock.omitted_contenders ?? 0),
         }));
         return { locks, omitted: Number(found.omitted_locks ?? 0) };

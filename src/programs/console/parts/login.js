@@ -1,7 +1,9 @@
-import { observer, refreshSession, requestToken, session } from './api.js';
+import { observer, requestToken, session } from './api.js';
 import { fill, h } from './dom.js';
-import { optional, outageView } from './fault.js';
+import { optional, outageView, showGap } from './fault.js';
 import { askForm } from './form.js';
+import { confirm, unfinished } from './notice.js';
+import { refreshRights } from './rights.js';
 import { redraw } from './route.js';
 
 /**
@@ -15,20 +17,44 @@ let asking = null;
 
 observer.askForLogin = () => (asking ??= askForLogin(false));
 
+let isCheckingRights = false;
+
+// Drawing the page again unasked would close its dialogs, and remove the error that the user has yet to read.
+observer.onDenied = async () => {
+  if (!isCheckingRights) {
+    isCheckingRights = true;
+    if (await optional('your rights', refreshRights())) {
+      showGap('changed rights', 'Your rights have changed. ', h('button', { onclick: redraw }, 'Show what you may do now'));
+    }
+
+    isCheckingRights = false;
+  }
+};
+
 export const beginPage = () => void (asking = null);
 
 export function drawAccount() {
   fill(
     /** @type {HTMLElement} */ (document.getElementById('account')),
-    session.token || !session.canLogIn
-      ? [h('span', {}, session.user), session.canLogIn && h('button', { onclick: logOut }, 'Log out')]
-      : hasUsers && h('button', { class: 'plain', onclick: () => (asking = askForLogin(true)) }, 'Log in'),
+    h('span', {}, session.user),
+    hasUsers && !session.token && h('button', { class: 'plain', onclick: () => (asking = askForLogin(true)) }, 'Log in'),
+    session.user && session.canLogIn && h('button', { onclick: logOut }, 'Log out'),
   );
 }
 
-function logOut() {
-  Object.assign(session, { user: '', token: '', password: null });
-  redraw();
+/**
+ * Loads the console anew, without the address of the page. That ends everything which holds data of this user: commands, notices,
+ * edits and running work. For the same reason, another user can log in only after this.
+ */
+async function logOut() {
+  const loss = h('p', {}, 'Edits that are not saved are lost, and writes that are still running stop.');
+  if (unfinished.size === 0 || (await confirm('Log out?', 'Log out', loss))) {
+    unfinished.clear();
+    Object.assign(session, { token: '', password: null });
+    document.body.replaceChildren();
+    history.replaceState(null, '', location.pathname + location.search);
+    location.reload();
+  }
 }
 
 /**
@@ -38,12 +64,14 @@ function logOut() {
  */
 async function askForLogin(hasPageFailed) {
   hasUsers = true;
-  const { user, isRoot } = session;
+  const { user } = session;
   const name = h('input', { name: 'name', autocomplete: 'username', required: true, autofocus: !user, value: user });
+  name.readOnly = user !== '';
   const password = h('input', { name: 'password', type: 'password', autocomplete: 'current-password', autofocus: Boolean(user) });
   const hint =
     location.protocol === 'https:' && h('p', { class: 'about' }, 'To be the user of a certificate, run etcdctl console.');
-  const fields = [outageView(), h('label', {}, 'User', name), h('label', {}, 'Password', password), hint];
+  const other = user && h('p', {}, h('button', { type: 'button', onclick: logOut }, 'Log in as somebody else'));
+  const fields = [outageView(), h('label', {}, 'User', name), h('label', {}, 'Password', password), hint, other];
   const isDone = await askForm('Log in', fields, { action: 'Log in' }, async () => {
     const login = { user: name.value, password: password.value };
     return Object.assign(session, login, { token: await requestToken(login.user, login.password) });
@@ -54,12 +82,7 @@ async function askForLogin(hasPageFailed) {
   }
 
   asking = null;
-  const isSame = !hasPageFailed && user === session.user;
-  if (isSame) {
-    await optional('your rights', refreshSession());
-  }
-
-  if (!isSame || isRoot !== session.isRoot) {
+  if (hasPageFailed || !user || (await optional('your rights', refreshRights()))) {
     redraw();
   }
 

@@ -6,6 +6,8 @@ import { clusterView } from './identity.js';
 const DOUBLE_CLICK_MS = 500;
 const DOUBLE_CLICK_PIXELS = 20;
 
+const PENDING_MS = 500;
+
 /** @type {PointerEvent | undefined} */
 let lastPress;
 addEventListener('pointerdown', (event) => (lastPress = event), { capture: true });
@@ -49,6 +51,20 @@ export function notify(text, kind = 'done') {
   }
 
   return notice;
+}
+
+/**
+ * Shows a notice for as long as a write is pending, unless it ends at once.
+ *
+ * @template T
+ * @param {Promise<T>} work
+ * @param {string} [text]
+ */
+export function whilePending(work, text = 'Waiting for the cluster. The change may still take effect.') {
+  /** @type {HTMLElement | undefined} */
+  let notice;
+  const timer = setTimeout(() => (notice = notify(text, 'running')), PENDING_MS);
+  return work.finally(() => (clearTimeout(timer), notice?.remove()));
 }
 
 /** @type {Set<unknown>} Edits and writes that closing the browser's tab would cut short. The browser then asks first. */

@@ -1,14 +1,15 @@
-import { range, writeIfUnchanged } from './api.js';
-import { compare as compareBytes, toBase64 } from './bytes.js';
-import { tell, toldPut } from './command.js';
+import { range } from './api.js';
+import { compare as compareBytes } from './bytes.js';
+import { tell } from './command.js';
 import { diffView } from './diff.js';
 import { fill, h, whenSeen } from './dom.js';
 import { keyParameters, reopen } from './editor.js';
 import { history } from './history.js';
-import { isReadOnly } from './mode.js';
 import { confirm, notify } from './notice.js';
+import { mayChange } from './rights.js';
 import { here, link } from './route.js';
 import { timeOf } from './times.js';
+import { putValue } from './writes.js';
 
 /**
  * @typedef {import('./history.js').Change} Change
@@ -35,22 +36,24 @@ export async function drawPast(place, key, known, signal) {
 
   tell(['watch', `--rev=${compacted || 1}`, key], { isMinor: true });
   const comparison = h('div', { class: 'comparison' });
-  /** @type {number[]} */
-  let chosen = (here().parameters.get('compare') ?? '').split(',').filter(Boolean).map(Number);
+  const linked = (here().parameters.get('compare') ?? '').split(',').filter(Boolean).map(Number).slice(0, 2);
+  let chosen = linked.filter((wanted) => changes.some(({ revision }) => revision === wanted));
+  const missing = linked.filter((wanted) => !chosen.includes(wanted));
   const compare = async () => {
     const [old, fresh] = changes.filter(({ revision }) => chosen.includes(revision));
     for (const box of place.querySelectorAll('input')) {
-      box.disabled = chosen.length === 2 && !box.checked;
+      box.checked = chosen.includes(Number(box.value));
     }
 
     fill(comparison);
     if (old && fresh) {
-      const [before, after] = await Promise.all([old, fresh].map((change) => valueOf(key, change)));
-      fill(comparison, h('h3', {}, `From revision ${old.revision} to ${fresh.revision}`), diffView(before, after));
+      const [before, after] = await Promise.all([old, fresh].map((change) => pairOf(key, change)));
+      fill(comparison, h('h3', {}, `From revision ${old.revision} to ${fresh.revision}`), diffView(before?.value, after?.value));
     }
   };
   const choose = (/** @type {number} */ revision, /** @type {boolean} */ isChosen) => {
-    chosen = chosen.filter((each) => each !== revision).concat(isChosen ? [revision] : []);
+    // A third choice replaces the first.
+    chosen = [...chosen.filter((each) => each !== revision), ...(isChosen ? [revision] : [])].slice(-2);
     const { view, parameters } = here();
     const compared = chosen.length === 2 ? chosen.toSorted((left, right) => left - right).join(',') : '';
     window.history.replaceState(null, '', link(view, { ...Object.fromEntries(parameters), compare: compared }));
@@ -73,6 +76,7 @@ export async function drawPast(place, key, known, signal) {
     compacted > 0 && h('p', { class: 'hint' }, `What happened before revision ${compacted} is compacted.`),
     fault && h('p', { class: 'fault' }, `Changes may be missing: ${fault}.`),
     !fault && changes.length === 0 && h('p', { class: 'hint' }, 'Nothing is known of this key.'),
+    missing.length > 0 && h('p', { class: 'hint' }, `This history has no revision ${missing.join(' or ')} to compare.`),
     changes.length > 1 && h('p', { class: 'hint' }, 'Choose two revisions to compare them.'),
     comparison,
     list,
@@ -94,6 +98,7 @@ function row(key, change, current, time, isChosen, choose) {
   const { revision, readable, version } = change;
   const box = h('input', {
     type: 'checkbox',
+    value: revision,
     checked: isChosen,
     'aria-label': `Compare revision ${revision}`,
     onchange: () => choose(revision, box.checked),
@@ -107,18 +112,18 @@ function row(key, change, current, time, isChosen, choose) {
     time !== '' && h('span', { class: 'about' }, time),
     h('span', { class: version ? 'about' : 'bad' }, version ? `version ${version}` : 'deleted'),
     h('bdi', { class: 'preview' }, change.preview),
-    version > 0 && revision !== current && !isReadOnly && h('button', { onclick: () => restore(key, change) }, 'Restore'),
+    version > 0 && revision !== current && mayChange({ key }) && h('button', { onclick: () => restore(key, change) }, 'Restore'),
   );
 }
 
 /**
  * @param {Uint8Array} key
  * @param {Revision} change
- * @returns {Promise<Uint8Array | undefined>} Undefined for a deletion.
+ * @returns {Promise<import('./api.js').KeyValue | undefined>} Undefined for a deletion.
  */
-async function valueOf(key, { readable, version }) {
+async function pairOf(key, { readable, version }) {
   const { pairs } = version ? await range(key, { revision: readable }) : { pairs: [] };
-  return pairs[0]?.value;
+  return pairs[0];
 }
 
 /**
@@ -128,7 +133,8 @@ async function valueOf(key, { readable, version }) {
  * @param {Revision} change
  */
 export async function restore(key, change) {
-  const [{ pairs }, value = new Uint8Array()] = await Promise.all([range(key), valueOf(key, change)]);
+  const [{ pairs }, old] = await Promise.all([range(key), pairOf(key, change)]);
+  const value = old?.value ?? new Uint8Array();
   if (pairs[0] && compareBytes(pairs[0].value, value) === 0) {
     notify(`The key has the value of revision ${change.revision} already. Nothing was written.`);
     return;
@@ -139,16 +145,13 @@ export async function restore(key, change) {
     'Restore',
     diffView(pairs[0]?.value, value),
   );
-  if (!isSure) {
+  const outcome = isSure && (await putValue(key, value, pairs[0] ?? null, old?.lease ?? '0'));
+  if (!outcome) {
     return;
   }
 
-  const isLeased = (pairs[0]?.lease ?? '0') !== '0';
-  const put = { request_put: { key: toBase64(key), value: toBase64(value), ignore_lease: isLeased } };
-  const { done, revision } = await writeIfUnchanged(key, pairs[0]?.modified ?? 0, put);
-  if (done) {
-    toldPut(key, value, isLeased);
-    notify(`Restored at revision ${revision}.`);
+  if (outcome.done) {
+    notify(`Restored at revision ${outcome.revision}.`);
   } else {
     notify('Somebody has written to the key meanwhile: look again.', 'error');
   }

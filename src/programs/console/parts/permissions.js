@@ -1,7 +1,5 @@
 import { call, ifError, session } from './api.js';
-import { compare, fromBase64, show, toParameter } from './bytes.js';
-import { h } from './dom.js';
-import { link } from './route.js';
+import { compare, fromBase64, show } from './bytes.js';
 
 /**
  * @typedef {object} Permission
@@ -12,41 +10,52 @@ import { link } from './route.js';
  * @property {Uint8Array} end Empty for one key, a zero byte for all keys from the first on.
  */
 
+export const OBSERVER = 'quorate-observer';
+
+/** What the reserved roles allow without any permission. Each text continues "may". */
+export const POWERS = new Map([
+  ['root', 'do everything'],
+  [OBSERVER, 'see all calls, sizes, users and limits on Quorate’s members, but no values'],
+]);
+
+/** @param {Uint8Array} end Whether it stands for the end of all keys. */
+export const isOpenEnd = (end) => end.length === 1 && end[0] === 0;
+
+/** @type {(role: string, signal?: AbortSignal) => Promise<Permission[]>} */
+export async function readRole(role, signal) {
+  // The role root needs no record.
+  const { perm = [] } = await call('/v3/auth/role/get', { role }, { signal }).catch(ifError(/role name not found/, {}));
+  return perm.map((/** @type {any} */ { permType = 'READ', key, range_end }) => ({
+    role,
+    reads: permType !== 'WRITE',
+    writes: permType !== 'READ',
+    key: fromBase64(key),
+    end: fromBase64(range_end),
+  }));
+}
+
 /**
  * The users, the roles and what they may do, as far as the caller may know them.
  *
  * @param {AbortSignal} [signal]
+ * @param {string} [onlyUser] The caller, if it is known that it may not list users and roles.
  */
-export async function readPermissions(signal) {
-  // A user who may not list all users and roles still sees their own.
-  const listing = call('/v3/auth/user/list', {}, { signal });
-  const { users: names = [] } = await (session.user
-    ? listing.catch(ifError(/permission denied/, { users: [session.user] }))
-    : listing);
+export async function readPermissions(signal, onlyUser) {
+  // A user who may not list all users and roles still sees their own. To Go etcd, an observer is such a user.
+  const self = session.user || session.certifiedUser;
+  const list = async (/** @type {string} */ kind) => {
+    const listing = onlyUser ? Promise.resolve(null) : call(`/v3/auth/${kind}/list`, {}, { signal });
+    return self ? listing.catch(ifError(/permission denied/, null)) : listing;
+  };
+  const { users: names = [] } = (await list('user')) ?? { users: [self] };
   const held = await Promise.all(
     names.map(async (/** @type {string} */ name) => (await call('/v3/auth/user/get', { name }, { signal })).roles ?? []),
   );
   /** @type {Map<string, string[]>} */
   const users = new Map(names.map((/** @type {string} */ name, /** @type {number} */ index) => [name, held[index]]));
   /** @type {{ roles?: string[] }} */
-  const { roles = [...new Set(held.flat())] } = await call('/v3/auth/role/list', {}, { signal }).catch(
-    ifError(/permission denied/, {}),
-  );
-  const permissions = await Promise.all(
-    roles.map(async (role) => {
-      // The role root needs no record.
-      const { perm = [] } = await call('/v3/auth/role/get', { role }, { signal }).catch(ifError(/role name not found/, {}));
-      return perm.map((/** @type {any} */ { permType = 'READ', key, range_end }) => ({
-        role,
-        reads: permType !== 'WRITE',
-        writes: permType !== 'READ',
-        key: fromBase64(key),
-        end: fromBase64(range_end),
-      }));
-    }),
-  );
-  /** @type {Permission[]} */
-  const all = permissions.flat();
+  const { roles = [...new Set(held.flat())] } = (await list('role')) ?? {};
+  const all = (await Promise.all(roles.map((role) => readRole(role, signal)))).flat();
 
   // Limits and pauses are stored as roles, and are shown elsewhere.
   const isOrdinary = (/** @type {string} */ role) =>
@@ -63,7 +72,7 @@ export function covers({ key: from, end }, key) {
     return compare(from, key) === 0;
   }
 
-  return compare(key, from) >= 0 && ((end.length === 1 && end[0] === 0) || compare(key, end) < 0);
+  return compare(key, from) >= 0 && (isOpenEnd(end) || compare(key, end) < 0);
 }
 
 /** @param {Permission} permission */
@@ -75,7 +84,7 @@ export function nameOf({ key, end }) {
     return show(key);
   }
 
-  if (end.length === 1 && end[0] === 0) {
+  if (isOpenEnd(end)) {
     return key.length <= 1 && !key[0] ? 'all keys' : `from ${show(key)} on`;
   }
 
@@ -84,20 +93,4 @@ export function nameOf({ key, end }) {
     compare(end.slice(0, -1), key.slice(0, end.length - 1)) === 0 &&
     end[end.length - 1] === key[end.length - 1] + 1;
   return isPrefix && end.length === key.length ? `${show(key)}…` : `from ${show(key)} to before ${show(end)}`;
-}
-
-/** @returns {Promise<Node[]>} Links to the keys that the user may read. */
-export async function readable() {
-  // An observer gets the permissions of all roles.
-  const { users, permissions } = await readPermissions();
-  const own = permissions.filter((each) => each.reads && users.get(session.user)?.includes(each.role));
-  const seen = new Map(own.map((each) => [nameOf(each), each]));
-  return [...seen].map(([name, { key, end }]) => {
-    const parameter = toParameter(key);
-    return h(
-      'li',
-      {},
-      h('a', { href: end.length ? link('keys', { prefix: parameter }) : link('key', { key: parameter }) }, name),
-    );
-  });
 }

@@ -1,8 +1,9 @@
 import { backend } from './api.js';
-import { fromBase64, show, toParameter } from './bytes.js';
+import { fromBase64, show } from './bytes.js';
 import { isUnsupported, notesView } from './calls.js';
 import { told } from './command.js';
 import { choice, fill, h, repeat } from './dom.js';
+import { keyHref, prefixHref } from './rights.js';
 import { link } from './route.js';
 import { LiveTable } from './table.js';
 
@@ -121,13 +122,11 @@ function tablesOf(titles) {
     user ? h('a', { href: link('calls', { user }) }, h('bdi', {}, name)) : name;
   const prefixLink = (/** @type {Row} */ row) => {
     const prefix = fromBase64(row.prefix);
-    return h('a', { href: link('keys', { prefix: toParameter(prefix) }) }, h('bdi', {}, show(prefix) || 'all keys'));
+    return h('a', { href: prefixHref(prefix) }, h('bdi', {}, show(prefix) || 'all keys'));
   };
   const keyLink = (/** @type {Row} */ row) => {
     const key = fromBase64(row.prefix);
-    return row.isTruncated
-      ? [prefixLink(row), '…']
-      : h('a', { href: link('key', { key: toParameter(key) }) }, h('bdi', {}, show(key)));
+    return row.isTruncated ? [prefixLink(row), '…'] : h('a', { href: keyHref(key) }, h('bdi', {}, show(key)));
   };
   return {
     callers: new LiveTable(

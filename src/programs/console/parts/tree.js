@@ -1,7 +1,8 @@
-import { ApiError, PERMISSION_DENIED, session } from './api.js';
+import { ApiError, PERMISSION_DENIED } from './api.js';
 import { compare, show, toBytes, toHex, toParameter } from './bytes.js';
 import { fill, h } from './dom.js';
 import { endOfName, startsWith, tree } from './folders.js';
+import { mayRead, under } from './rights.js';
 import { link } from './route.js';
 
 /**
@@ -24,7 +25,7 @@ const wide = matchMedia('(width > 800px)');
 /** Folders that the user has opened. They stay open from one key to the next. */
 const opened = new Set();
 
-/** Folders that a user may not list. They are not requested again, because each refusal adds a record to the audit log. */
+/** Folders that the cluster has refused to list. They are not requested again, because each refusal is audited. */
 const refused = new Set();
 
 /**
@@ -102,9 +103,9 @@ function drawFolder(view, list, prefix) {
  */
 async function read(listing, onPage) {
   const { prefix, pages, end, add } = listing;
-  const attempt = `${toHex(prefix)} ${session.user}`;
+  const attempt = toHex(prefix);
   const refusal = () => fill(end, h('span', { class: 'about refused' }, 'You may not list this folder.'));
-  if (refused.has(attempt)) {
+  if (!mayRead(under(prefix)) || refused.has(attempt)) {
     refusal();
     return;
   }

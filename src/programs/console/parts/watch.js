@@ -21,15 +21,15 @@ const RESOURCE_EXHAUSTED = 8;
  *
  * @param {Uint8Array} key
  * @param {AbortSignal} signal
- * @returns {Promise<ApiError | null>} Why it does not.
+ * @returns {Promise<{ error: ApiError | null, revision: number }>} Why it does not, and the cluster's revision or 0.
  */
 async function probe(key, signal) {
   const limit = new AbortController();
   const timer = setTimeout(() => limit.abort(new ApiError('the member does not answer', UNAVAILABLE)), PROBE_LIMIT_MS);
   return range(key, { countOnly: true, signal: AbortSignal.any([signal, limit.signal]) })
     .then(
-      () => null,
-      (error) => ([PERMISSION_DENIED, RESOURCE_EXHAUSTED].includes(error.code) ? null : error),
+      ({ revision }) => ({ error: null, revision }),
+      (error) => ({ error: [PERMISSION_DENIED, RESOURCE_EXHAUSTED].includes(error.code) ? null : error, revision: 0 }),
     )
     .finally(() => clearTimeout(timer));
 }
@@ -43,7 +43,7 @@ async function probe(key, signal) {
 async function explainRefusal(key, signal) {
   const origin = `${location.protocol}//${location.hostname}:${location.port || (location.protocol === 'https:' ? 443 : 80)}`;
   const advice = `no connection (behind a proxy that changes the Host header, the member needs --cors=${origin})`;
-  return (await probe(key, signal)) ?? new ApiError(advice, UNAVAILABLE);
+  return (await probe(key, signal)).error ?? new ApiError(advice, UNAVAILABLE);
 }
 
 /**
@@ -107,38 +107,69 @@ export function watch({ key, end }, from, onResponse, { signal, isOfPast }) {
  * @param {object} listeners
  * @param {(events: any[]) => void} listeners.onEvents
  * @param {(revision: number) => void} listeners.onCompacted The changes up to that revision are missed.
+ * @param {(text: string, revision: number) => void} listeners.onRewound The cluster has gone back to that revision, and the watch
+ *   goes on from there.
  * @param {(state: string, refusal?: Error) => void} listeners.onState Empty while the watch runs, and its member answers.
  * @param {AbortSignal} signal
  */
-export async function follow(keys, from, { onEvents, onCompacted, onState }, signal) {
+export async function follow(keys, from, { onEvents, onCompacted, onRewound, onState }, signal) {
   let isRunning = false;
+  let highest = 0;
+  let rewound = new AbortController();
+
+  // A member that lags reports an older revision too. A linearizable read does not, unless the cluster has lost revisions.
+  const check = async () => {
+    const known = highest;
+    const { error, revision } = await probe(keys.key, signal);
+    if (revision > 0 && revision < known && known <= highest && !signal.aborted) {
+      [from, highest] = [revision + 1, revision];
+      rewound.abort();
+      onRewound(`The cluster went back from revision ${known} to ${revision}, as after a restore.`, revision);
+    }
+
+    highest = Math.max(highest, revision);
+    if (isRunning && !signal.aborted) {
+      onState(error && !error.isRefusedLogin ? `Changes may not arrive: ${error.message}` : '');
+    }
+
+    return error;
+  };
   const keepProbing = async () => {
     for (let error = null; !signal.aborted && !error?.isRefusedLogin;) {
       await new Promise((resolve) => setTimeout(resolve, PROBE_MS));
       if (isRunning && !document.hidden && !signal.aborted) {
-        error = await probe(keys.key, signal);
-        if (isRunning && !signal.aborted) {
-          onState(error && !error.isRefusedLogin ? `Changes may not arrive: ${error.message}` : '');
-        }
+        error = await check();
       }
     }
   };
   void keepProbing();
-  const onResponse = (/** @type {{ events?: any[] }} */ { events }) => {
+  const onResponse = (/** @type {{ events?: any[], header?: { revision?: string } }} */ { events, header }) => {
+    const revision = Number(header?.revision ?? 0);
+    if (!isRunning && revision < highest) {
+      void check();
+    }
+
     if (events) {
       from = Number(events.at(-1).kv.mod_revision) + 1;
       onEvents(events);
     }
 
+    highest = Math.max(highest, revision);
     isRunning = true;
     onState('');
   };
   while (!signal.aborted) {
+    rewound = new AbortController();
     try {
-      const compacted = await watch(keys, from, onResponse, { signal }).finally(() => (isRunning = false));
+      const options = { signal: AbortSignal.any([signal, rewound.signal]) };
+      const compacted = await watch(keys, from, onResponse, options).finally(() => (isRunning = false));
       from = compacted + 1;
       onCompacted(compacted);
     } catch (reason) {
+      if (rewound.signal.aborted) {
+        continue;
+      }
+
       const error = /** @type {ApiError} */ (reason);
       const isRefused = error.code === 1 || error.isRefusedLogin;
       onState(

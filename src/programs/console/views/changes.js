@@ -1,19 +1,17 @@
 import { range } from '../parts/api.js';
-import { endOfPrefix, fromParameter, show, toParameter } from '../parts/bytes.js';
+import { fromParameter, show, toParameter } from '../parts/bytes.js';
 import { tell } from '../parts/command.js';
 import { fill, h } from '../parts/dom.js';
 import { optional } from '../parts/fault.js';
 import { readChanges } from '../parts/history.js';
+import { secondsOf } from '../parts/moments.js';
+import { mayChange, mayRead, readableView, under } from '../parts/rights.js';
 import { go, link } from '../parts/route.js';
 import { clock, marks, timeOf } from '../parts/times.js';
 
 /** Revisions that are read if the user gives no beginning, and those that are shown. */
 const RECENT = 10_000;
 const MOST = 500;
-
-/** @type {Record<string, number>} The units of an age, in seconds. */
-const UNITS = { ms: 0.001, s: 1, m: 60, h: 3600, d: 86400 };
-const AGE_PART = /(\d+(?:\.\d+)?)(ms|[smhd])/g;
 
 /** @type {import('../main.js').View} */
 export async function view(page, parameters, signal) {
@@ -34,26 +32,44 @@ export async function view(page, parameters, signal) {
   };
   const form = h('form', { class: 'controls', onsubmit: submit }, fields, h('button', {}, 'Show'));
   fill(page, h('div', { class: 'head' }, h('h1', {}, 'Changes')), form);
+  if (!mayRead(under(prefix))) {
+    page.append(readableView('changes'));
+    return;
+  }
+
+  const start = momentOf(given.since);
+  const stop = momentOf(given.until, start);
   const hasTime = /\D/.test(given.since + given.until);
   const times = hasTime ? marks(signal) : optional('the times of revisions', marks(signal));
   const [known, head] = await Promise.all([times, range(prefix, { countOnly: true, signal })]);
-  const last = Math.min(revisionOf(given.until, known, true) ?? Infinity, head.revision);
-  const since = revisionOf(given.since, known, false);
+  const last = Math.min(revisionOf(given.until, stop, known, true) ?? Infinity, head.revision);
+  const since = revisionOf(given.since, start, known, false);
   let first = Math.max(1, since ?? last - RECENT);
-  if (since === 0 && /\D/.test(given.since)) {
+  if (hasTime) {
+    const ends = Object.entries({ Since: start, Until: stop }).filter(([, seconds]) => seconds !== undefined);
+    const texts = ends.map(([name, seconds]) => `${name} ${new Date(1000 * Number(seconds)).toLocaleString()}.`);
+    page.append(h('p', { class: 'hint' }, texts.join(' ')));
+  }
+
+  if (since === 0 && start !== undefined) {
     page.append(h('p', { class: 'hint' }, 'The member has no times that far back, so earlier changes are listed too.'));
   }
 
   const state = page.appendChild(h('p', { class: 'hint', role: 'status' }, 'Reading…'));
 
-  /** @type {{ revision: number, counts: number[], keys: string[] }[]} */
+  /** @type {{ revision: number, counts: number[], keys: string[], isForbidden: boolean }[]} */
   let rows = [];
   const add = (/** @type {import('../parts/api.js').KeyValue} */ { key, modified, version }) => {
-    if (rows.at(-1)?.revision !== modified && rows.push({ revision: modified, counts: [0, 0, 0], keys: [] }) > MOST) {
+    if (
+      rows.at(-1)?.revision !== modified &&
+      rows.push({ revision: modified, counts: [0, 0, 0], keys: [], isForbidden: false }) > MOST
+    ) {
       first = rows.splice(0, 1)[0].revision + 1;
     }
 
-    const { counts, keys } = rows[rows.length - 1];
+    const row = rows[rows.length - 1];
+    const { counts, keys } = row;
+    row.isForbidden ||= !mayChange({ key });
     counts[Math.min(version, 2)]++;
     if (keys.length < 5) {
       keys.push(show(key));
@@ -61,7 +77,7 @@ export async function view(page, parameters, signal) {
   };
   let [note, fault] = ['', ''];
   for (let attempt = 1; first <= last; attempt++) {
-    const end = await readChanges({ key: prefix, end: endOfPrefix(prefix) }, first, last, add, signal);
+    const end = await readChanges(under(prefix), first, last, add, signal);
     if (!end.compacted || attempt === 5) {
       fault = end.compacted ? 'the cluster compacts all the time' : end.fault;
       break;
@@ -85,7 +101,9 @@ export async function view(page, parameters, signal) {
   );
   const undo = (/** @type {number} */ revision, /** @type {number | null} */ until, /** @type {string} */ text) =>
     h('a', { href: link('undo', { prefix: toParameter(prefix), revision: revision - 1, until }) }, text);
-  const items = rows.reverse().map(({ revision, counts, keys }) => {
+  const lastForbidden = rows.findLast((row) => row.isForbidden)?.revision ?? 0;
+  const items = rows.reverse().map(({ revision, counts, keys, isForbidden }) => {
+    const more = counts.reduce((sum, count) => sum + count) - keys.length;
     const kinds = ['deleted', 'created', 'updated'].flatMap((kind, index) => (counts[index] ? `${counts[index]} ${kind}` : []));
     return h(
       'li',
@@ -93,30 +111,46 @@ export async function view(page, parameters, signal) {
       h('span', { class: 'about time' }, timeOf(known, revision)),
       h('span', { class: 'revision' }, revision),
       h('span', { class: 'kind' }, kinds.join(', ')),
-      h('bdi', { class: 'preview' }, keys.join(' ')),
-      undo(revision, revision, 'Undo only this'),
-      undo(revision, null, 'Undo from here on'),
+      h(
+        'span',
+        { class: 'names' },
+        keys.map((key) => h('bdi', {}, key)),
+        more > 0 && `and ${more.toLocaleString('en')} more`,
+      ),
+      !isForbidden && undo(revision, revision, 'Undo only this'),
+      revision > lastForbidden && undo(revision, null, 'Undo from here on'),
     );
   });
   page.append(h('ol', { class: 'events' }, items));
 }
 
 /**
+ * @param {string} text Empty, a revision, or a time.
+ * @param {number} [start] The time at which the period begins, if this is its end.
+ * @returns {number | undefined} Seconds since 1970, if it is meant as a time.
+ */
+const momentOf = (text, start) => (/\D/.test(text) ? secondsOf(text, start) : undefined);
+
+/**
  * A member notes its revision every five seconds, so a time includes the changes of some seconds more.
  *
- * @param {string} text A revision, an age, a time of today, or a date with a time.
+ * @param {string} text What the user has typed.
+ * @param {number | undefined} seconds The time that it stands for.
  * @param {import('../parts/times.js').Mark[] | null} known
  * @param {boolean} isEnd
  * @returns {number | null} 0 for a beginning that is earlier than the member's times.
  */
-function revisionOf(text, known, isEnd) {
-  if (!text || /^\d+$/.test(text)) {
+function revisionOf(text, seconds, known, isEnd) {
+  if (seconds === undefined) {
     return text ? Number(text) : null;
   }
 
-  const seconds = secondsOf(text);
   if (!known || Number.isNaN(seconds)) {
     throw new Error(known ? `“${text}” is neither a revision nor a time.` : 'This member records no times: give a revision.');
+  }
+
+  if (!isEnd && seconds > Date.now() / 1000) {
+    throw new Error(`“${text}” is in the future.`);
   }
 
   const mark = known.findLast(([time]) => time < seconds + (isEnd ? 6 : 0));
@@ -125,28 +159,4 @@ function revisionOf(text, known, isEnd) {
   }
 
   return mark ? mark[1] + (isEnd ? 0 : 1) : 0;
-}
-
-/**
- * @param {string} text An age such as 10m or -1h30m, a time of today, or a date with a time.
- * @returns {number} Seconds since 1970; NaN if it is none of these.
- */
-function secondsOf(text) {
-  if (text !== '-' && ['', '-'].includes(text.replace(AGE_PART, '')) && !text.includes('-', 1)) {
-    return [...text.matchAll(AGE_PART)].reduce((time, [, count, unit]) => time - Number(count) * UNITS[unit], Date.now() / 1000);
-  }
-
-  // Browsers take 01.12.2026 for January 12.
-  const [, first, second] = (/(?:^|\s)(\d\d?)[./-] ?(\d\d?)(?![\d:])/.exec(text) ?? []).map(Number);
-  if (first <= 12 && second <= 12 && first !== second) {
-    throw new Error(`“${text}” is ambiguous: write the date as year-month-day.`);
-  }
-
-  if (/^\d\d?:/.test(text)) {
-    return Date.parse(`${new Date().toDateString()} ${text}`) / 1000;
-  }
-
-  // Browsers also take almost any text with a number for a year or a month, so a date must have three parts, and a full year.
-  const isDate = /\b\d{4}\b/.test(text) && (text.match(/\w+/g) ?? []).length >= 3;
-  return isDate ? Date.parse(text) / 1000 : NaN;
 }

@@ -1,23 +1,23 @@
-import { call, range, writeIfUnchanged } from '../parts/api.js';
+import { call, range } from '../parts/api.js';
 import { fromParameter, show, toBase64, toBytes, toHexId, toParameter } from '../parts/bytes.js';
 import { drawCalls } from '../parts/calls.js';
 import { commandOf, toldChange, toldPage } from '../parts/command.js';
 import { facts, fill, h, repeat } from '../parts/dom.js';
 import { drawEditor, hasDraft, keyParameters, reopen } from '../parts/editor.js';
 import { giveTimeToLive, makePermanent, revoke } from '../parts/expiry.js';
-import { exportButton } from '../parts/export.js';
 import { optional } from '../parts/fault.js';
 import { folderOf } from '../parts/folders.js';
-import { isReadOnly } from '../parts/mode.js';
 import { confirm, notify } from '../parts/notice.js';
+import { offerExport, offerMoves } from '../parts/offers.js';
 import { drawPast, restore } from '../parts/past.js';
-import { moveButtons } from '../parts/rename.js';
+import { isRestricted, mayChange, mayRead, mayUseLease, readableView } from '../parts/rights.js';
 import { go, link } from '../parts/route.js';
 import { duration, marks, timeOf } from '../parts/times.js';
 import { trail } from '../parts/trail.js';
 import { treeView } from '../parts/tree.js';
 import { valueView } from '../parts/values.js';
 import { follow } from '../parts/watch.js';
+import { readLease, writeIfUnchanged } from '../parts/writes.js';
 
 /** @typedef {import('../parts/api.js').KeyValue} KeyValue */
 
@@ -39,10 +39,15 @@ export async function view(frame, parameters, signal) {
       'div',
       { class: 'head' },
       h('h1', { class: 'trail' }, ...trail(key, separator, { separator: parameters.get('separator') })),
-      h('a', { class: 'button', href: link('watch', { prefix: toParameter(key), exact: true }) }, 'Watch'),
-      exportButton(folder.length ? 'Export its folder' : 'Export all keys', folder, signal),
+      mayRead({ key }) && h('a', { class: 'button', href: link('watch', { prefix: toParameter(key), exact: true }) }, 'Watch'),
+      offerExport(folder.length ? 'Export its folder' : 'Export all keys', folder, signal),
     ),
   );
+  if (!mayRead({ key })) {
+    page.append(readableView());
+    return;
+  }
+
   toldPage('get', key, ...(wanted ? [`--rev=${wanted}`] : []));
   let revision = wanted;
   const reading = range(key, { revision, signal }).catch((error) => {
@@ -56,6 +61,7 @@ export async function view(frame, parameters, signal) {
   });
   const [found, known] = await Promise.all([reading, optional('the times of revisions', marks(signal))]);
   const pair = found.pairs[0] ?? null;
+  const mayRevoke = !revision && (await mayRevokeLeaseOf(pair, signal));
 
   page.append(
     revision > 0
@@ -70,11 +76,11 @@ export async function view(frame, parameters, signal) {
   );
 
   const edit = () => drawEditor(now, key, pair, signal);
-  if ((parameters.get('edit') === '1' || hasDraft(key)) && !revision && !isReadOnly) {
+  if (((parameters.get('edit') === '1' && mayChange({ key })) || hasDraft(key)) && !revision) {
     edit();
   } else {
-    const actions = revision ? pair && restoreButton(pair, revision) : buttons(edit, key, pair, separator);
-    fill(now, h('div', { class: 'facts' }, about(pair, known, signal), !isReadOnly && actions), pair && valueView(pair.value));
+    const actions = revision ? pair && restoreButton(pair, revision) : buttons(edit, key, pair, separator, mayRevoke);
+    fill(now, h('div', { class: 'facts' }, about(pair, known, signal), actions), pair && valueView(pair.value));
   }
 
   const whenNone = 'Not known: none of the recent calls that you can see has changed this key.';
@@ -113,6 +119,7 @@ function announceChanges(place, key, from, signal) {
       );
     },
     onCompacted: (revision) => announce('This key may have changed while the page had no connection.', revision),
+    onRewound: (text, revision) => announce(`${text} This key may have another value now.`, revision),
     onState: (state, refusal) => fill(fault, state && 'This page may be out of date. ', state, refusal && `: ${refusal.message}`),
   };
   void follow({ key }, from, listeners, signal);
@@ -165,7 +172,18 @@ function about(pair, known, signal) {
  */
 function restoreButton({ key, modified, version }, readable) {
   const onclick = () => restore(key, { revision: modified, readable, version });
-  return h('div', { class: 'buttons' }, h('button', { class: 'main', onclick }, 'Restore this value'));
+  return mayChange({ key }) && h('div', { class: 'buttons' }, h('button', { class: 'main', onclick }, 'Restore this value'));
+}
+
+/** @type {(pair: KeyValue | null, signal: AbortSignal) => Promise<boolean>} */
+async function mayRevokeLeaseOf(pair, signal) {
+  if (!pair || pair.lease === '0' || !mayChange(pair)) {
+    return false;
+  }
+
+  // Root is spared the list of the lease's keys, which may be long.
+  const lease = isRestricted() ? await optional('the keys of the lease', readLease(pair.lease, signal)) : { keys: [] };
+  return lease !== null && mayUseLease(lease.keys);
 }
 
 /**
@@ -173,20 +191,20 @@ function restoreButton({ key, modified, version }, readable) {
  * @param {Uint8Array} key
  * @param {KeyValue | null} pair
  * @param {string} separator
+ * @param {boolean} mayRevoke
  */
-function buttons(edit, key, pair, separator) {
+function buttons(edit, key, pair, separator, mayRevoke) {
+  const changes = pair && [
+    h('button', { onclick: () => giveTimeToLive(pair) }, 'Time to live…'),
+    pair.lease !== '0' && h('button', { onclick: () => makePermanent(pair) }, 'Make permanent…'),
+    mayRevoke && h('button', { onclick: () => revoke(pair.lease) }, 'Revoke its lease…'),
+    h('button', { onclick: () => remove(key, pair) }, 'Delete'),
+  ];
   return h(
     'div',
     { class: 'buttons' },
-    pair && moveButtons(key, { isFolder: false, separator }),
-    pair && h('button', { onclick: () => giveTimeToLive(pair) }, 'Time to live…'),
-    pair &&
-      pair.lease !== '0' && [
-        h('button', { onclick: () => makePermanent(pair) }, 'Make permanent…'),
-        h('button', { onclick: () => revoke(pair.lease) }, 'Revoke its lease…'),
-      ],
-    pair && h('button', { onclick: () => remove(key, pair) }, 'Delete'),
-    h('button', { class: 'main', onclick: edit }, pair ? 'Edit' : 'Create'),
+    pair && offerMoves(key, { isFolder: false, separator }),
+    mayChange({ key }) && [...(changes ?? []), h('button', { class: 'main', onclick: edit }, pair ? 'Edit' : 'Create')],
   );
 }
 

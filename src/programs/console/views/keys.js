@@ -1,19 +1,19 @@
-import { call, range } from '../parts/api.js';
+import { range } from '../parts/api.js';
 import { counted, endOfPrefix, fromParameter, show, toBase64, toBytes, toParameter } from '../parts/bytes.js';
 import { commandOf, toldChange, toldPage } from '../parts/command.js';
 import { fill, h, whenSeen } from '../parts/dom.js';
 import { keyParameters } from '../parts/editor.js';
-import { exportButton } from '../parts/export.js';
 import { faultView, optional } from '../parts/fault.js';
 import { flat, PAGE, tree } from '../parts/folders.js';
 import { askForm, keyField } from '../parts/form.js';
-import { isReadOnly } from '../parts/mode.js';
 import { confirm, filterWarning, notify } from '../parts/notice.js';
+import { offerExport, offerMoves } from '../parts/offers.js';
 import { PreviewReader, previewSwitch } from '../parts/previews.js';
-import { moveButtons } from '../parts/rename.js';
+import { mayChange, mayChangeAny, mayRead, readableView, under } from '../parts/rights.js';
 import { go, link, redraw } from '../parts/route.js';
 import { searchNames, searchValues } from '../parts/search.js';
 import { trail } from '../parts/trail.js';
+import { write } from '../parts/writes.js';
 
 /**
  * @typedef {import('../parts/search.js').Match} Match
@@ -35,6 +35,7 @@ export async function view(page, parameters, signal) {
   const total = h('span', { class: 'summary' });
   const bar = h('progress', { 'aria-label': 'Keys searched' });
   const listing = h('div');
+  const isReadable = mayRead(under(prefix));
   fill(
     page,
     h(
@@ -42,13 +43,13 @@ export async function view(page, parameters, signal) {
       { class: 'head' },
       h('h1', {}, 'Keys'),
       total,
-      h('a', { class: 'button', href: link('watch', { prefix: state.prefix }) }, 'Watch'),
-      h('a', { class: 'button', href: link('changes', { prefix: state.prefix }) }, 'Changes'),
-      exportButton('Export', prefix, signal, state.filter),
-      !isReadOnly && h('a', { class: 'button', href: link('import', { prefix: state.prefix }) }, 'Import'),
-      !isReadOnly && prefix.length > 0 && moveButtons(prefix, { isFolder: true, separator, filter: state.filter }),
-      !isReadOnly && h('button', { onclick: () => removeAll(prefix, state.filter) }, 'Delete all'),
-      !isReadOnly && h('button', { class: 'main', onclick: () => create(prefix) }, 'New key'),
+      isReadable && h('a', { class: 'button', href: link('watch', { prefix: state.prefix }) }, 'Watch'),
+      isReadable && h('a', { class: 'button', href: link('changes', { prefix: state.prefix }) }, 'Changes'),
+      offerExport('Export', prefix, signal, state.filter),
+      mayChangeAny() && h('a', { class: 'button', href: link('import', { prefix: state.prefix }) }, 'Import'),
+      prefix.length > 0 && offerMoves(prefix, { isFolder: true, separator, filter: state.filter }),
+      mayChange(under(prefix)) && h('button', { onclick: () => removeAll(prefix, state.filter) }, 'Delete all'),
+      mayChangeAny(under(prefix)) && h('button', { class: 'main', onclick: () => create(prefix) }, 'New key'),
     ),
     controls(state),
     prefix.length > 0 &&
@@ -60,6 +61,11 @@ export async function view(page, parameters, signal) {
       ),
     listing,
   );
+
+  if (!isReadable) {
+    fill(listing, readableView());
+    return;
+  }
 
   toldPage('get', '--prefix', ...(state.filter && state.values ? [] : ['--keys-only']), prefix);
   const counting = countKeys(prefix, signal).then((count) => {
@@ -220,7 +226,13 @@ function row({ key, pair, preview }, prefix, state, previews, signal) {
 /** @param {Uint8Array} prefix */
 async function create(prefix) {
   const name = keyField('Key', prefix);
-  const key = await askForm('New key', [name.element], { action: 'Write its value' }, name.read);
+  const key = await askForm('New key', [name.element], { action: 'Write its value' }, () => {
+    if (!mayChange({ key: name.read() })) {
+      throw new Error('You may not write this key.');
+    }
+
+    return name.read();
+  });
   if (key) {
     go('key', { ...keyParameters(key), edit: true });
   }
@@ -260,7 +272,7 @@ async function removeAll(prefix, filter) {
  */
 async function remove(prefix, end, revision) {
   const keys = { key: toBase64(prefix.length ? prefix : Uint8Array.of(0)), range_end: toBase64(end) };
-  const answer = await call('/v3/kv/txn', {
+  const answer = await write('/v3/kv/txn', {
     compare: [{ ...keys, target: 'MOD', result: 'LESS', mod_revision: String(revision + 1) }],
     success: [{ request_delete_range: keys }],
     failure: [{ request_range: { ...keys, max_create_revision: String(revision), limit: '1', keys_only: true } }],

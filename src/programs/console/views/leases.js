@@ -1,17 +1,17 @@
-import { preview, show, toHex, toParameter } from '../parts/bytes.js';
+import { preview, show, toHex } from '../parts/bytes.js';
 import { notesView } from '../parts/calls.js';
 import { toldPage } from '../parts/command.js';
 import { fill, h, repeat } from '../parts/dom.js';
 import { revoke } from '../parts/expiry.js';
 import { LeaseReader } from '../parts/leases.js';
-import { isReadOnly } from '../parts/mode.js';
+import { isRestricted, keyHref, mayChangeAny } from '../parts/rights.js';
 import { link } from '../parts/route.js';
 import { LiveTable } from '../parts/table.js';
 import { duration } from '../parts/times.js';
 
 /**
  * @typedef {import('../parts/leases.js').Lease} Lease
- * @typedef {import('../parts/api.js').KeyValue & { name: Uint8Array, position: number, behind: number }} Place In a queue.
+ * @typedef {import('../parts/api.js').KeyValue & { name: Uint8Array, user: string, position: number, behind: number }} Place In a queue.
  */
 
 const INTERVAL = 2000;
@@ -24,6 +24,14 @@ export async function view(page, parameters, signal) {
   const reader = new LeaseReader(signal);
   const wanted = Math.max(1, parseInt(parameters.get('page') ?? '') || 1);
   const summary = h('p', { class: 'summary' });
+  const mayRevoke = (/** @type {string} */ ID) => (isRestricted() ? Boolean(reader.known.get(ID)?.mayRevoke) : mayChangeAny());
+  /** @type {<T>(leaseOf: (row: T) => string) => import('../parts/table.js').Column<T>} */
+  const revokeColumn = (leaseOf) => ({
+    title: 'Actions',
+    cell: (row) => mayRevoke(leaseOf(row)) && h('button', { onclick: () => revoke(leaseOf(row)) }, 'Revoke…'),
+    state: (row) => String(mayRevoke(leaseOf(row))),
+    isNeeded: (row) => mayRevoke(leaseOf(row)),
+  });
   const queues = new LiveTable(
     'Locks and elections',
     [
@@ -41,13 +49,15 @@ export async function view(page, parameters, signal) {
             : h('span', { class: 'state good' }, 'holds it'),
         state: ({ position, behind }) => `${position} ${behind}`,
       },
+      { title: 'User', cell: ({ user }) => user, isNeeded: ({ user }) => user !== '' },
       { title: 'Candidate', cell: ({ value }) => preview(value, 200) },
       {
         title: 'Key',
-        cell: ({ key }) => h('a', { href: link('key', { key: toParameter(key) }) }, h('bdi', {}, show(key))),
+        cell: ({ key }) => h('a', { href: keyHref(key) }, h('bdi', {}, show(key))),
         state: ({ key }) => show(key),
       },
       { title: 'Time left', cell: ({ lease }) => timeLeft(reader.known.get(lease)), isNumber: true },
+      revokeColumn((/** @type {Place} */ { lease }) => lease),
     ],
     ({ key }) => toHex(key),
   );
@@ -58,7 +68,7 @@ export async function view(page, parameters, signal) {
       { title: 'Time left', cell: timeLeft, isNumber: true },
       { title: 'Granted', cell: ({ granted, isDenied }) => (isDenied ? '' : duration(granted)), isNumber: true },
       { title: 'Keys', cell: keyLinks, state: ({ keys, keyCount }) => [keyCount, ...keys.map(show)].join('\n') },
-      ...(isReadOnly ? [] : [{ title: 'Actions', cell: revokeButton, state: () => '' }]),
+      revokeColumn((/** @type {Lease} */ { ID }) => ID),
     ],
     ({ id }) => id,
   );
@@ -66,7 +76,17 @@ export async function view(page, parameters, signal) {
   const head = h('div', { class: 'head' }, h('h1', {}, 'Leases and locks'), summary);
   const notes = h('div');
   const [previous, next] = ['Previous', 'Next'].map((title) => h('a', { class: 'button', hidden: true }, title));
-  fill(page, head, fault, notes, queues.element, leases.element, h('div', { class: 'buttons' }, previous, next));
+  /** @type {import('../parts/leases.js').Lock[]} */
+  let allLocks = [];
+  const filter = h('input', { type: 'search', placeholder: 'part of a name or user', value: parameters.get('filter') ?? '' });
+  const linkTo = (/** @type {number} */ number) => link('leases', { page: number > 1 && number, filter: filter.value });
+  const filtered = () => allLocks.filter((lock) => matches(lock, filter.value)).flatMap(placesOf);
+  filter.oninput = () => {
+    history.replaceState(null, '', linkTo(wanted));
+    queues.update(filtered());
+  };
+  const controls = h('div', { class: 'controls' }, h('label', {}, 'Filter of locks', filter));
+  fill(page, head, fault, notes, controls, queues.element, leases.element, h('div', { class: 'buttons' }, previous, next));
   toldPage('lease', 'list');
   let mayList = true;
   const refuse = (/** @type {import('../parts/api.js').ApiError} */ error) => {
@@ -79,8 +99,14 @@ export async function view(page, parameters, signal) {
     const pages = Math.max(1, Math.ceil(ids.length / PAGE));
     const number = Math.min(wanted, pages);
     const shown = ids.slice((number - 1) * PAGE, number * PAGE);
-    const places = locks.flatMap(placesOf);
-    const others = mayList ? places.map(({ lease }) => lease).filter((id) => !shown.includes(id)) : [];
+    allLocks = locks;
+    const others = filtered()
+      .map(({ lease }) => lease)
+      .filter((id) => !shown.includes(id));
+    if (!mayList) {
+      reader.keepOnly(new Set(others));
+    }
+
     await Promise.all([reader.read(shown, PAGE), reader.read(others, PAGE)]);
     const count = `${ids.length.toLocaleString('en')} ${ids.length === 1 ? 'lease' : 'leases'}`;
     fill(summary, mayList && count, pages > 1 && `, page ${number} of ${pages}`);
@@ -90,24 +116,31 @@ export async function view(page, parameters, signal) {
       mayList ? '' : 'Listing leases needs permission to read all their keys, so locks may be missing too.',
     ];
     fill(notes, notesView(missing.filter(Boolean)));
-    Object.assign(previous, { hidden: number === 1, href: link('leases', { page: number - 1 }) });
-    Object.assign(next, { hidden: number === pages, href: link('leases', { page: number + 1 }) });
+    Object.assign(previous, { hidden: number === 1, href: linkTo(number - 1) });
+    Object.assign(next, { hidden: number === pages, href: linkTo(number + 1) });
     leases.element.hidden = !mayList;
     leases.update(shown.flatMap((id) => reader.known.get(id) ?? []).filter(({ left }) => left >= 0));
-    queues.update(places);
+    queues.update(filtered());
   };
   await repeat(refresh, INTERVAL, signal, fault);
 }
 
 /** @type {(lock: import('../parts/leases.js').Lock) => Place[]} */
-const placesOf = ({ name, contenders, omitted }) =>
-  contenders.map((pair, position) => ({ ...pair, name, position, behind: position === contenders.length - 1 ? omitted : 0 }));
+const placesOf = ({ name, contenders, users = [], omitted }) =>
+  contenders.map((pair, position) => ({
+    ...pair,
+    name,
+    user: users[position] ?? '',
+    position,
+    behind: position === contenders.length - 1 ? omitted : 0,
+  }));
+
+/** @type {(lock: import('../parts/leases.js').Lock, filter: string) => boolean} */
+const matches = ({ name, users = [] }, filter) =>
+  [show(name), ...users].some((text) => text.toLowerCase().includes(filter.trim().toLowerCase()));
 
 /** @param {Lease} [lease] */
 const timeLeft = (lease) => (lease?.isDenied ? 'not known' : lease && lease.left >= 0 ? duration(lease.left) : '');
-
-/** @param {Lease} lease */
-const revokeButton = ({ ID }) => h('button', { onclick: () => revoke(ID) }, 'Revoke…');
 
 /** @param {Lease} lease */
 function keyLinks({ keys, keyCount, isDenied }) {
@@ -115,8 +148,6 @@ function keyLinks({ keys, keyCount, isDenied }) {
     return 'You may not read all of them.';
   }
 
-  const shown = keys.map((key) =>
-    h('div', {}, h('a', { href: link('key', { key: toParameter(key) }) }, h('bdi', {}, show(key)))),
-  );
+  const shown = keys.map((key) => h('div', {}, h('a', { href: keyHref(key) }, h('bdi', {}, show(key)))));
   return keyCount > 0 && h('div', {}, ...shown, keyCount > keys.length && `and ${keyCount - keys.length} more`);
 }

@@ -5,7 +5,7 @@ import { tell, told } from '../parts/command.js';
 import { callMember } from '../parts/direct.js';
 import { fill, h, repeat, save } from '../parts/dom.js';
 import { mayAdminister } from '../parts/mode.js';
-import { actionButton, confirm, notify } from '../parts/notice.js';
+import { actionButton, confirm, notify, whilePending } from '../parts/notice.js';
 import { receiveSnapshot } from '../parts/snapshot.js';
 import { LiveTable } from '../parts/table.js';
 
@@ -120,7 +120,7 @@ async function compact(revision) {
 async function defragment({ name, decimal, clientUrls }) {
   const effect = 'It writes its database anew, without the free space. Its clients may have to wait meanwhile.';
   if (await confirm(`Defragment ${name}?`, 'Defragment', h('p', {}, effect))) {
-    await callMember(decimal, '/v3/maintenance/defragment');
+    await whilePending(callMember(decimal, '/v3/maintenance/defragment'), `Defragmenting ${name}…`);
     tell(['defrag'], { endpoint: clientUrls[0] });
     notify(`${name} was defragmented.`);
   }

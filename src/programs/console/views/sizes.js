@@ -2,6 +2,7 @@ import { backend } from '../parts/api.js';
 import { compare, fromBase64, fromParameter, preview, size, toBase64, toParameter } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
 import { facts, fill, h } from '../parts/dom.js';
+import { keyHref, prefixHref } from '../parts/rights.js';
 import { go, link } from '../parts/route.js';
 import { LiveTable } from '../parts/table.js';
 import { trail } from '../parts/trail.js';
@@ -11,7 +12,8 @@ import { divide, sum } from '../parts/treemap.js';
  * @typedef {object} Entry A prefix or a key.
  * @property {Uint8Array} name
  * @property {boolean} isTruncated
- * @property {string} href
+ * @property {string | false} href
+ * @property {string | false} listHref That of the list of a prefix's keys.
  * @property {number} level
  * @property {number} keys
  * @property {number} bytes With the history.
@@ -36,9 +38,10 @@ export async function view(page, parameters, signal) {
   const summary = h('p', { class: 'summary', role: 'status' }, 'Measuring…');
   const result = h('div', { class: 'sizes' });
   const top = h('a', { href: link('sizes', state) }, 'All keys');
+  const href = prefixHref(prefix, state);
   fill(
     page,
-    h('div', { class: 'head' }, h('h1', {}, 'Sizes'), summary),
+    h('div', { class: 'head' }, h('h1', {}, 'Sizes'), summary, href && h('a', { class: 'button', href }, 'Browse')),
     controls(prefix, separator),
     prefix.length > 0 && h('nav', { class: 'trail', 'aria-label': 'Path' }, top, trail(prefix, separator, state, 'sizes')),
     result,
@@ -101,13 +104,12 @@ function toTree(usage, state) {
   const entryOf = (row, isKey) => {
     const name = fromBase64(row.name);
     const history = Number(row.history_bytes ?? 0);
-    const target = isKey
-      ? link('key', { ...state, key: toParameter(name) })
-      : link('sizes', { ...state, prefix: toParameter(name) });
+    const target = isKey ? keyHref(name, state) : link('sizes', { ...state, prefix: toParameter(name) });
     return {
       name,
       isTruncated: Boolean(row.name_truncated),
-      href: row.name_truncated ? link('keys', { ...state, prefix: toParameter(name) }) : target,
+      href: row.name_truncated ? prefixHref(name, state) : target,
+      listHref: !isKey && prefixHref(name, state),
       level: row.level ?? 0,
       keys: Number(row.keys ?? 0),
       bytes: Number(row.live_bytes ?? 0) + history,
@@ -233,12 +235,17 @@ function table(caption, entries, total, isLiveOnly) {
           h('a', { href }, h('bdi', {}, preview(name, SHOWN_BYTES))),
           keys === 0 && ' (deleted)',
         ],
-        state: ({ href }) => href,
+        state: ({ href }) => String(href),
         isHeading: true,
       },
       { title: 'Size', cell: ({ bytes }) => size(bytes), isNumber: true },
       { title: 'Share', cell: ({ bytes }) => percent(bytes, total.bytes), isNumber: true },
-      { title: 'Keys', cell: ({ keys }) => keys.toLocaleString('en'), isNumber: true },
+      {
+        title: 'Keys',
+        cell: ({ keys, listHref }) => h('a', { href: listHref, title: listHref && 'List these keys' }, keys.toLocaleString('en')),
+        state: () => '',
+        isNumber: true,
+      },
       { title: 'Live', cell: ({ bytes, history }) => size(bytes - history), isNumber: true },
       { title: 'History', cell: ({ history }) => (isLiveOnly ? 'unknown' : size(history)), isNumber: true },
     ],

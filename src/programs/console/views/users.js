@@ -5,8 +5,9 @@ import { told } from '../parts/command.js';
 import { fill, h } from '../parts/dom.js';
 import { faultView, optional } from '../parts/fault.js';
 import { mayAdminister } from '../parts/mode.js';
-import { covers, nameOf, readPermissions, verbsOf } from '../parts/permissions.js';
-import { go } from '../parts/route.js';
+import { covers, nameOf, POWERS, readPermissions, verbsOf } from '../parts/permissions.js';
+import { isRestricted, onlyVisibleUser, refreshRights } from '../parts/rights.js';
+import { go, redraw } from '../parts/route.js';
 
 /** @typedef {import('../parts/permissions.js').Permission} Permission */
 
@@ -15,15 +16,19 @@ const OFF = 'Authentication is off: every client may do everything. Turn it on w
 /** @type {import('../main.js').View} */
 export async function view(page, parameters, signal) {
   // Before 3.5, etcd lacks this call.
-  const status = call('/v3/auth/status', {}, { signal }).catch((error) =>
-    [5, 12].includes(error.code) ? null : Promise.reject(error),
-  );
-  const isOn = await optional('whether authentication is on', status);
+  const readStatus = () =>
+    call('/v3/auth/status', {}, { signal }).catch((error) => ([5, 12].includes(error.code) ? null : Promise.reject(error)));
+  const isOn = isRestricted() ? { enabled: true } : await optional('whether authentication is on', readStatus());
   let latest = 0;
+
+  // A change may have taken the caller's own rights away.
+  const refresh = () =>
+    void refreshRights()
+      .then((haveChanged) => (haveChanged && !signal.aborted ? redraw() : draw()))
+      .catch((error) => fill(page, faultView(error)));
   const draw = async () => {
     const turn = ++latest;
-    const accounts = await readPermissions(signal);
-    const refresh = () => void draw().catch((error) => fill(page, faultView(error)));
+    const accounts = await readPermissions(signal, onlyVisibleUser());
     const editor = mayAdminister() && new AccountEditor(accounts, !isOn || isOn.enabled === true, refresh);
     if (turn === latest) {
       fill(
@@ -73,18 +78,19 @@ function editorTables(editor) {
   const roleRow = (/** @type {string} */ role) => {
     const remove = action('Delete', () => editor.deleteRole(role));
     const held = permissions.filter((each) => each.role === role);
+    const power = POWERS.has(role) && h('span', {}, POWERS.get(role));
     return role === 'root'
-      ? accountRow(role, [h('span', {}, 'everything')], editor.isEnforced ? [] : [remove])
+      ? accountRow(role, [power], editor.isEnforced ? [] : [remove])
       : accountRow(
           role,
-          held.map((each) => grant(`${verbsOf(each)} ${nameOf(each)}`, role, () => editor.revokeKeys(each))),
+          [power, ...held.map((each) => grant(`${verbsOf(each)} ${nameOf(each)}`, role, () => editor.revokeKeys(each)))],
           [action('Grant keys', () => editor.grantKeys(role)), remove],
         );
   };
   return [accountTable('Users', 'Roles', [...users].map(userRow)), accountTable('Roles', 'May', roles.map(roleRow))];
 }
 
-/** @type {(name: string, grants: Node[], actions: Node[]) => Node} */
+/** @type {(name: string, grants: (Node | false)[], actions: Node[]) => Node} */
 const accountRow = (name, grants, actions) =>
   h(
     'tr',
@@ -113,18 +119,23 @@ const accountTable = (caption, grants, rows) =>
  * @param {import('../parts/accounts.js').Accounts} accounts
  * @param {URLSearchParams} parameters
  */
-const overview = ({ users, roles, permissions }, parameters) => [
-  users.size === 0 && roles.length === 0 && h('p', {}, 'There are no users and no roles.'),
-  users.size > 0 && question(users, permissions, parameters.get('user') ?? '', parameters.get('key') ?? ''),
-  users.size > 0 &&
-    matrix(
-      'Users and their roles',
-      'User',
-      roles,
-      [...users].map(([name, held]) => [name, roles.map((role) => (held.includes(role) ? '✓' : ''))]),
-    ),
-  roles.length > 0 && permissionTable(permissions, roles),
-];
+function overview({ users, roles: recorded, permissions }, parameters) {
+  // Users can have the role root although the cluster has no record of it.
+  const roles = [...new Set([...recorded, ...[...users.values()].flat()])];
+  return [
+    users.size === 0 && roles.length === 0 && h('p', {}, 'There are no users and no roles.'),
+    users.size > 0 && question(users, permissions, parameters.get('user') ?? '', parameters.get('key') ?? ''),
+    users.size > 0 &&
+      matrix(
+        'Users and their roles',
+        'User',
+        roles,
+        [...users].map(([name, held]) => [name, roles.map((role) => (held.includes(role) ? '✓' : ''))]),
+      ),
+    roles.length > 0 && permissionTable(permissions, roles),
+    ...roles.map((role) => POWERS.has(role) && h('p', { class: 'hint' }, `The role ${role} may ${POWERS.get(role)}.`)),
+  ];
+}
 
 /**
  * What may this user do with this key?
@@ -193,7 +204,7 @@ function permissionTable(permissions, roles) {
     return verbs.filter(Boolean).join(', ');
   };
   return ranges.length === 0
-    ? h('p', {}, 'No role has a permission.')
+    ? h('p', {}, 'No role has a permission for keys.')
     : matrix(
         'What each role may do',
         'Keys',

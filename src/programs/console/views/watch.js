@@ -1,9 +1,10 @@
 import { call, PERMISSION_DENIED, toKeyValue } from '../parts/api.js';
-import { counted, endOfPrefix, fromParameter, show, toBase64, toParameter } from '../parts/bytes.js';
+import { counted, endOfPrefix, fromParameter, show, toBase64 } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
 import { fill, h } from '../parts/dom.js';
 import { faultView, optional } from '../parts/fault.js';
 import { glance } from '../parts/previews.js';
+import { keyHref, mayRead, readableView } from '../parts/rights.js';
 import { go, link } from '../parts/route.js';
 import { clock, markAt, marks, timeOf } from '../parts/times.js';
 import { follow } from '../parts/watch.js';
@@ -19,8 +20,14 @@ export async function view(page, parameters, signal) {
   const isExact = parameters.get('exact') === '1';
   const filter = (parameters.get('filter') ?? '').toLowerCase();
   const minutes = Number(parameters.get('minutes') ?? 0);
+  const keys = { key: prefix, end: isExact ? undefined : endOfPrefix(prefix) };
+  if (!mayRead(keys)) {
+    fill(page, h('div', { class: 'head' }, h('h1', {}, 'Watch')), controls(parameters, 0), readableView('watch'));
+    return;
+  }
+
   const times = minutes ? marks(signal) : optional('the times of revisions', marks(signal));
-  const [known, last] = await Promise.all([times, currentRevision(prefix, signal)]);
+  let [known, last] = await Promise.all([times, currentRevision(prefix, signal)]);
   let from = Number(parameters.get('revision') ?? 0);
   let since = '';
   if (minutes && known?.length) {
@@ -35,6 +42,7 @@ export async function view(page, parameters, signal) {
   const hint = h('div', { class: 'hint' }, 'Changes appear here.');
   const state = h('p', { class: 'summary', role: 'status' });
   const refusalPlace = h('div');
+  const rewind = h('p', { class: 'fault', role: 'alert' });
   const overflow = h('p', { class: 'news', hidden: true });
   let [isPaused, trouble] = [false, 'Connecting…'];
   /** @type {Change[]} The latest of the changes that wait. */
@@ -68,6 +76,7 @@ export async function view(page, parameters, signal) {
     h('div', { class: 'head' }, h('h1', {}, 'Watch'), state, pause, h('button', { onclick: clear }, 'Clear')),
     controls(parameters, known === null ? last : 0),
     refusalPlace,
+    rewind,
     overflow,
     list,
     hint,
@@ -96,7 +105,7 @@ export async function view(page, parameters, signal) {
           h('span', { class: 'about time' }, timeFor(event.modified, event.received)),
           h('a', { class: 'revision', title: 'Watch from here', href: linkFrom(event.modified) }, event.modified),
           h('span', { class: 'kind' }, event.isDeleted ? 'delete' : event.version === 1 ? 'create' : 'put'),
-          h('a', { href: link('key', { key: toParameter(event.key) }) }, h('bdi', {}, show(event.key))),
+          h('a', { href: keyHref(event.key) }, h('bdi', {}, show(event.key))),
           h('bdi', { class: 'preview' }, event.isDeleted ? '' : glance(event.key, event.value, 200)),
         ),
       );
@@ -132,6 +141,11 @@ export async function view(page, parameters, signal) {
       since = `From revision ${from} on; what was before it is compacted`;
       tellCommand();
     },
+    onRewound: (text, revision) => {
+      [known, last, from, since] = [null, revision, revision + 1, ''];
+      fill(rewind, text, ' The changes that were listed before may be lost.');
+      tellCommand();
+    },
     onState: (text, refusal) => {
       trouble = text;
       tell();
@@ -141,7 +155,7 @@ export async function view(page, parameters, signal) {
   };
   tell();
   tellCommand();
-  await follow({ key: prefix, end: isExact ? undefined : endOfPrefix(prefix) }, from || last + 1, listeners, signal);
+  await follow(keys, from || last + 1, listeners, signal);
 }
 
 /**

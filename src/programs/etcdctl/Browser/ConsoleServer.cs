@@ -17,13 +17,14 @@ namespace Quorate.Etcdctl.Browser;
 internal sealed class ConsoleServer : IDisposable
 {
     private const string Pages = "/console/";
+    private const int RefusalMilliseconds = 60_000;
 
     private readonly string _root = "/" + RandomNumberGenerator.GetHexString(32, lowercase: true);
     private readonly HttpListener _listener = new();
     private readonly ConsoleCaller _caller;
     private readonly GrpcBridge _bridge;
     private readonly MemberHttpFetcher _documents;
-    private bool? _isRoot;
+    private long _refusedUntil;
 
     /// <param name="port">The TCP port to listen on; 0 to choose a free one.</param>
     /// <param name="flags">The connection flags to include in the etcdctl commands that the pages show.</param>
@@ -167,24 +168,33 @@ internal sealed class ConsoleServer : IDisposable
         && CryptographicOperations.FixedTimeEquals(Encoding.UTF8.GetBytes(path[.._root.Length]), Encoding.UTF8.GetBytes(_root));
 
     /// <summary>
-    /// Finds out whether the user is root. On Go etcd that adds an entry to the Raft log, so the result is cached. While the
+    /// Finds out whether the user is root now. A refusal is remembered for a minute, because each one is audited. While the
     /// answer is unknown, for lack of a leader or after a transient error, this returns true; the members still check every call.
     /// </summary>
     private async Task<bool> IsRootAsync()
     {
+        if (Environment.TickCount64 < _refusedUntil)
+        {
+            return false;
+        }
+
         try
         {
-            if (_isRoot is null && !await SessionRoute.LacksLeaderAsync(_caller.Client, CancellationToken.None))
+            if (!await SessionRoute.LacksLeaderAsync(_caller.Client, CancellationToken.None))
             {
                 await _caller.Client.CallAsync(RootRoleCheck.Start, isRead: true);
-                _isRoot = true;
             }
+
+            return true;
         }
         catch (EtcdException error)
         {
-            _isRoot = error.IsTransient ? null : false;
-        }
+            if (!error.IsTransient)
+            {
+                _refusedUntil = Environment.TickCount64 + RefusalMilliseconds;
+            }
 
-        return _isRoot ?? true;
+            return error.IsTransient;
+        }
     }
 }

@@ -114,6 +114,7 @@ internal static class RightsTable
         ("console/relay", """{"path":"/v3/maintenance/hash","member":"{id}","request":"{}"}""", Right.Root),
         ("console/members", "{}", Right.Login),
         ("console/members/join", """{"name":"new"}""", Right.Login),
+        ("console/members/start", """{"name":"new","peerUrl":"http://127.0.0.1:9"}""", Right.Login),
         ("console/members/add", """{"name":"new","peerUrl":"http://127.0.0.1:9","isLearner":true}""", Right.Root),
         ("console/members/replace", """{"member":"77"}""", Right.Root),
         ("console/top", """{"sort":"calls","seconds":"60","limit":"1"}""", Right.User),

@@ -157,7 +157,8 @@ public sealed class ConsoleTests
         }
 
         await RunAsync(cluster, $"readOnly {client} secret", $"certificateUser {string.Join(' ', options)}",
-            $"ownCertificate {string.Join(' ', options)}", $"pastTheHost {client} secret {cluster.Members[1].Host.ClientUrl}");
+            $"ownCertificate {string.Join(' ', options)}", $"pastTheHost {client} secret {cluster.Members[1].Host.ClientUrl}",
+            $"certificateRights {string.Join(' ', options)}");
         Directory.Delete(directory, recursive: true);
     }
 

@@ -12,6 +12,8 @@ import * as moves from './consoleMoves.mjs';
 import * as pages from './consolePages.mjs';
 import * as reach from './consoleReach.mjs';
 import * as rights from './consoleRights.mjs';
+import * as roles from './consoleRoles.mjs';
+import * as rules from './consoleRules.mjs';
 import * as tree from './consoleTree.mjs';
 import * as undo from './consoleUndo.mjs';
 import * as values from './consoleValues.mjs';
@@ -29,6 +31,8 @@ const scenarios = {
   ...pages,
   ...reach,
   ...rights,
+  ...roles,
+  ...rules,
   ...tree,
   ...undo,
   ...values,

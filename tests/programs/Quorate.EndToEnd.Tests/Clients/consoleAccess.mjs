@@ -83,22 +83,19 @@ export async function token(name, password) {
   await page.getByLabel('Password').waitFor();
 }
 
-/** Saving a read-only key is denied and the editor keeps the input. Saving under the user's own prefix succeeds. */
+/** A key that may only be read has no editor. A save that is refused all the same keeps the input. */
 export async function refusedWrite(name, password) {
-  const page = await open('key?key=/log');
-  const create = async () => {
-    await button(page, 'Create').click();
-    await page.getByLabel('Value').fill('typed');
-    await button(page, 'Save').click();
-  };
+  const page = await open('key?key=/log&edit=1');
   await logIn(page, name, password);
-  await create();
-  await page.locator('.editor .fault', { hasText: 'permission denied' }).waitFor();
-  assert.equal(await page.getByLabel('Value').inputValue(), 'typed');
-  await button(page, 'Cancel').click();
   await page.getByText('This key does not exist.').waitFor();
+  assert.equal(await button(page, 'Create').count(), 0);
   await page.goto(`${base}/console/#/key?key=/app/new`);
-  await page.getByRole('heading', { name: 'new' }).waitFor();
-  await create();
+  await button(page, 'Create').click();
+  await page.getByLabel('Value').fill('typed');
+  const json = { code: 7, message: 'etcdserver: permission denied' };
+  await page.route('**/v3/kv/txn', (route) => route.fulfill({ status: 403, json }), { times: 1 });
+  await button(page, 'Save').click();
+  await page.locator('.editor .fault', { hasText: 'permission denied' }).waitFor();
+  await button(page, 'Save').click();
   await page.locator('.value', { hasText: 'typed' }).waitFor();
 }

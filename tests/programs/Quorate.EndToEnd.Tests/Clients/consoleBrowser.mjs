@@ -107,7 +107,11 @@ export function shownCommand(page, words) {
 
 export async function logIn(page, name, password) {
   const dialog = page.getByRole('dialog', { name: 'Log in' });
-  await dialog.getByLabel('User').fill(name);
+  const user = dialog.getByLabel('User');
+  if ((await user.inputValue()) !== name) {
+    await user.fill(name);
+  }
+
   await dialog.getByLabel('Password').fill(password);
   await button(dialog, 'Log in').click();
 }

@@ -106,6 +106,7 @@ export async function replace(old, name, url, state, flag) {
     assert.deepEqual(await urls(), [url, '']);
     await button(page.getByRole('dialog'), 'Replace').click();
     await page.getByText(`Waiting for ${name} to start.`).waitFor();
+    await page.getByText(`the data directory of ${old}, move it away first`).waitFor();
     assert.deepEqual(await names(), state === 'down' ? others : [...others, old].sort());
     start(`${await page.locator('dialog pre').first().textContent()} ${flag} --log-level=error`);
     await page.getByText(`${name} has replaced ${old}.`).waitFor();

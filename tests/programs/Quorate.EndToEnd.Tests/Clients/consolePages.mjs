@@ -197,7 +197,7 @@ export async function sizes() {
   await page.waitForURL(/#\/key\?/);
 }
 
-/** A user with permission for one prefix can browse it, and is denied other keys. */
+/** A user with permission for one prefix can browse it, and is led there from other keys. */
 export async function login(name, password) {
   // A user who dismisses the login dialog sees an explanation, and the dialog does not reopen by itself.
   const page = await open('members');
@@ -214,7 +214,7 @@ export async function login(name, password) {
   await logIn(page, name, password);
   await page.getByRole('link', { name: 'mine' }).waitFor();
   await page.goto(`${base}/console/#/key?key=%2Fother`);
-  await page.getByText('permission denied').waitFor();
+  await page.getByText(`${name} may read only these keys:`).waitFor();
   await page.locator('main').getByRole('link', { name: '/app/…' }).click();
   await page.getByRole('link', { name: 'mine' }).waitFor();
   await page.getByRole('link', { name: 'Watch' }).first().click();

@@ -74,8 +74,8 @@ export async function revokeLease() {
   assert.deepEqual(await stored('/w/lease/'), { shared: `@${shared}` });
 
   await visit(page, 'key?key=/w/lease/shared');
-  await button(page, 'Revoke its lease…').click();
-  await notice(page, 'permission denied');
+  await button(page, 'Make permanent…').waitFor();
+  assert.equal(await button(page, 'Revoke its lease…').count(), 0);
 
   const root = await openAs('root', 'leases');
   await button(row(root, '/foreign'), 'Revoke…').click();

@@ -1,0 +1,30 @@
+using Quorate.EndToEnd.Tests.Processes;
+
+namespace Quorate.EndToEnd.Tests.Clients;
+
+/// <summary>Tests the rules that hold for all pages of the web console.</summary>
+public sealed class ConsoleRuleTests
+{
+    [Fact]
+    [Interop]
+    public Task Pages_write_only_what_was_asked_and_say_what_is_pending_or_stale() => RunAsync(Programs.Etcd,
+        "showingAddsNobody", "leasesStay", "pendingWrites", "overdueMembers", "rewoundCluster", "localTimes", "longLists",
+        "oldComparison", "jsonWarnings", "unrecordedRoot");
+
+    [Fact]
+    [Interop]
+    public Task A_member_offers_each_user_only_what_that_user_may_do() => RunAsync(Programs.Etcd,
+        "enableAuthentication member", "everyRole", "demotion", "adjoiningPermissions", "lockTable", "logOut");
+
+    [Fact]
+    [Interop]
+    public Task Etcdctl_offers_each_user_of_Go_etcd_only_what_that_user_may_do() => RunAsync(GoEtcd.Newest.Etcd,
+        "enableAuthentication etcdctl", "everyRole", "demotion", "adjoiningPermissions");
+
+    private static async Task RunAsync(string program, params string[] scenarios)
+    {
+        await ConsoleBrowser.RequireAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync([program], "--bcrypt-cost=4");
+        await ConsoleBrowser.RunAsync(cluster.Members[0].Host.ClientUrl, scenarios);
+    }
+}

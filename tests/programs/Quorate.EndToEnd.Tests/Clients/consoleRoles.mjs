@@ -1,0 +1,313 @@
+// What the pages offer to root, to a team's user and to an observer. These scenarios run with authentication.
+import assert from 'node:assert/strict';
+import { base, base64, button, call, logIn, open, put, row, serve } from './consoleBrowser.mjs';
+import { grant, keysOf, notice, openAs, PASSWORD, redrawn, visit } from './consoleWork.mjs';
+
+async function addUser(name, role) {
+  await call('/v3/auth/user/add', { name, password: PASSWORD });
+  await call('/v3/auth/user/grant', { user: name, role });
+}
+
+/** Gives the team's folder /w/ and the folder /r/, which it may only read, a key with a past and a lock each. */
+async function resetKeys() {
+  for (const { ID } of (await call('/v3/lease/leases', {})).leases ?? []) {
+    await call('/v3/lease/revoke', { ID });
+  }
+
+  await call('/v3/kv/deleterange', { key: base64('/r/'), range_end: base64('/w0') });
+  await call('/v3/kv/compaction', { revision: await put('/mark', '') });
+  const revisions = {};
+  for (const folder of ['/r/', '/w/']) {
+    await put(`${folder}f/key`, 'old');
+    revisions[folder] = await put(`${folder}f/key`, 'new');
+    const lease = await grant();
+    await put(`${folder}leased`, '', lease);
+    await call('/v3/lock/lock', { name: base64(`${folder}lock`), lease });
+  }
+
+  return revisions;
+}
+
+/** The address of each page, and what it shows when it has drawn all its actions. */
+function pagesOf(revisions) {
+  const refused = ':text("may read")';
+  const ofFolder = (folder) => ({
+    [`${folder} keys`]: [`keys?prefix=${folder}f/`, `.keys li, ${refused}`],
+    [`${folder} key`]: [`key?key=${folder}f/key`, `.history li, ${refused}`],
+    [`${folder} old key`]: [`key?key=${folder}f/key&revision=${revisions[folder] - 1}`, `.history li, ${refused}`],
+    [`${folder} leased key`]: [`key?key=${folder}leased`, `.history li, ${refused}`],
+    [`${folder} new key`]: [`key?key=${folder}new`, `:text("Nothing is known"), ${refused}`],
+    [`${folder} changes`]: [`changes?prefix=${folder}f/&since=${revisions[folder]}`, `.events li, ${refused}`],
+    [`${folder} undo`]: [`undo?prefix=${folder}f/&revision=${revisions[folder] - 1}`, '.events li, :text("You may not")'],
+    [`${folder} watch`]: [`watch?prefix=${folder}`, `:text-is("Live"), ${refused}`],
+  });
+  return {
+    ...ofFolder('/w/'),
+    ...ofFolder('/r/'),
+    'all keys': ['keys', `.keys li, ${refused}`],
+    import: ['import', ':text("File from Export"), :text("You may not")'],
+    members: ['members', 'tbody tr'],
+    sizes: ['sizes?prefix=/w/', '.sizes :is(dl, .fault)'],
+    leases: ['leases', 'tbody.known'],
+    users: ['users', ':text("Users and their roles")'],
+    limits: ['limits', '.summary:not(:empty)'],
+    load: ['load', 'figure'],
+    calls: ['calls', '.calls :is(table, :text("No recorded"), :text("Not known"))'],
+    maintenance: ['maintenance', ':text("The latest revision")'],
+  };
+}
+
+const press = (page, name) => button(page.getByRole('dialog').last(), name).click();
+const agree = (name, text) => async (page) => (await press(page, name), await notice(page, text));
+const shows = (selector) => (page) => page.locator(selector).first().waitFor();
+const save = async (page) => (
+  await page.getByLabel('Value').fill('typed'),
+  await button(page, 'Save').click(),
+  notice(page, 'Saved')
+);
+const revoke = async (page) => (await page.getByRole('button', { name: 'Revoke and delete' }).click(), notice(page, 'has ended'));
+const confirmUndo = async (page) => (await press(page, 'Undo'), page.getByText('Done.', { exact: true }).waitFor());
+const undo = async (page) => (await button(page, 'Undo').click(), confirmUndo(page));
+const move = (verb, text) => async (page) => {
+  const field = page.getByLabel(/^New (key|prefix)/);
+  await field.fill((await field.inputValue()).endsWith('/') ? '/w/moved/' : '/w/moved');
+  await press(page, 'Show the plan');
+  await agree(verb, text)(page);
+};
+
+/** What follows the click on each action that concerns keys, up to its success. */
+const SEQUELS = {
+  Watch: shows(':text-is("Live")'),
+  Changes: shows('.events li'),
+  Browse: shows('.keys li'),
+  Export: (page) => notice(page, 'Exported'),
+  'Export its folder': (page) => notice(page, 'Exported'),
+  Import: async (page) => {
+    const buffer = Buffer.from(JSON.stringify({ kvs: [{ key: base64('/w/f/imported'), value: base64('1') }] }));
+    await page.locator('input[type=file]').setInputFiles({ name: 'keys.json', mimeType: 'application/json', buffer });
+    await button(page, 'Import').click();
+    await press(page, 'Import');
+    await page.getByText('Done.', { exact: true }).waitFor();
+  },
+  'Copy to…': move('Copy', 'Copied'),
+  'Rename…': move('Rename', 'Renamed'),
+  'Delete all': agree('Delete', 'deleted'),
+  Delete: agree('Delete', 'deleted'),
+  'New key': async (page) => (
+    await page.getByRole('dialog').getByLabel('Key').fill('/w/f/x'),
+    await press(page, 'Write its value'),
+    save(page)
+  ),
+  Edit: save,
+  Create: save,
+  Restore: agree('Restore', 'Restored'),
+  'Restore this value': agree('Restore', 'Restored'),
+  'Time to live…': async (page) => (await page.getByLabel('Time to live').fill('9'), agree('Let it expire', 'expires')(page)),
+  'Make permanent…': agree('Keep it', 'no longer expires'),
+  'Revoke its lease…': revoke,
+  'Revoke…': revoke,
+  'Undo only this': undo,
+  'Undo from here on': undo,
+  Undo: confirmUndo,
+};
+
+/** Controls that only choose what a page shows. */
+const VIEWING = /^(Show|Show the plan|As a list|Measure|Pause|Clear|The last .*|Check access|Copy|Compare|Show older calls)$/;
+
+const ON_KEY = 'Watch, Export its folder, Copy to…';
+const ON_FOLDER = 'Watch, Changes, Export, Import, Copy to…';
+const forOwner = (folder) => ({
+  [`${folder} keys`]: `${ON_FOLDER}, Rename…, Delete all, New key`,
+  [`${folder} key`]: `${ON_KEY}, Rename…, Time to live…, Delete, Edit, Restore`,
+  [`${folder} old key`]: 'Watch, Export its folder, Restore this value, Restore',
+  [`${folder} leased key`]: `${ON_KEY}, Rename…, Time to live…, Make permanent…, Revoke its lease…, Delete, Edit`,
+  [`${folder} new key`]: 'Watch, Export its folder, Create',
+  [`${folder} changes`]: 'Undo only this, Undo from here on',
+  [`${folder} undo`]: 'Undo',
+});
+
+/** The actions of each page. A page that is missing has none. */
+const OFFERS = {
+  root: {
+    ...forOwner('/w/'),
+    ...forOwner('/r/'),
+    'all keys': 'Watch, Changes, Export, Import, Delete all, New key',
+    members: 'Add a member, Replace, Remove',
+    sizes: 'Browse',
+    leases: 'Revoke…',
+    users: 'Add a role, Add a user, ×, Grant a role, Set password, Delete, Grant keys',
+    maintenance: 'Defragment, Compact, Download a snapshot',
+  },
+  ann: {
+    ...forOwner('/w/'),
+    '/r/ keys': ON_FOLDER,
+    '/r/ key': ON_KEY,
+    '/r/ old key': 'Watch, Export its folder',
+    '/r/ leased key': ON_KEY,
+    '/r/ new key': 'Watch, Export its folder',
+    'all keys': 'Import, New key',
+    sizes: 'Browse',
+    leases: 'Revoke…',
+  },
+  oncall: {},
+};
+
+/**
+ * Each user opens each page, gets exactly the expected actions, and carries them out. Other scenarios carry out those that only
+ * root gets.
+ */
+export async function everyRole() {
+  await call('/v3/auth/role/grant', { name: 'ann', perm: { permType: 'READ', ...keysOf('/r/') } });
+  await call('/v3/auth/role/add', { name: 'quorate-observer' });
+  await addUser('oncall', 'quorate-observer');
+  for (const [user, offers] of Object.entries(OFFERS)) {
+    const page = await openAs(user, 'limits');
+    let pages = pagesOf(await resetKeys());
+    let visits = 0;
+    const show = async (name) => {
+      const [place, content] = pages[name];
+      await visit(page, `${place}${place.includes('?') ? '&' : '?'}visit=${++visits}`);
+      await page.locator('main').locator(content).first().waitFor();
+    };
+    const actions = page.locator('main :is(button, .button, .events a:text("Undo")):visible');
+    const tried = new Set();
+    for (const name of Object.keys(pages)) {
+      await show(name);
+      const offered = [...new Set(await actions.allTextContents())].filter((title) => !VIEWING.test(title));
+      assert.equal(offered.join(', '), offers[name] ?? '', `${user} on ${name}`);
+
+      // Only Go etcd's refusal tells that it has no observers, and so shows none the sizes.
+      assert.ok(name === 'sizes' || !(await page.textContent('body')).includes('permission denied'), `${user} on ${name}`);
+      for (const title of offered.filter((each) => SEQUELS[each] && name !== 'users')) {
+        const kind = user === 'root' ? title : `${pages[name][0].replace(/(\/.\/).*/, '$1')} ${title}`;
+
+        if (!tried.has(kind)) {
+          tried.add(kind);
+          await show(name);
+          await actions
+            .filter({ hasText: new RegExp(`^${title}$`) })
+            .first()
+            .click();
+          await SEQUELS[title](page).catch((cause) => Promise.reject(new Error(`${user} on ${name}: ${title}`, { cause })));
+          pages = pagesOf(await resetKeys());
+        }
+      }
+    }
+
+    const hasKeys = (await page.locator('#nav a').allTextContents()).includes('Keys');
+    assert.equal(hasKeys, user !== 'oncall');
+  }
+}
+
+/** Root's buttons go when the role goes, whoever takes it. The page of the users says what the reserved roles allow. */
+export async function demotion() {
+  await addUser('former', 'root');
+  const page = await openAs('former', 'users');
+  await page.getByText('The role quorate-observer may see all calls').waitFor();
+  await button(row(page.getByRole('table', { name: 'Roles', exact: true }), 'quorate-observer'), 'Delete').click();
+  await page.getByText('The role may now: see all calls').waitFor();
+  await press(page, 'Cancel');
+  await button(page, 'Revoke root from former').click();
+  await press(page, 'Revoke');
+  await redrawn(page, () => press(page, 'Give it up'));
+  await page.getByText('Users and their roles').waitFor();
+  assert.deepEqual(await page.locator('main button').allTextContents(), ['Check access']);
+
+  await call('/v3/auth/user/grant', { user: 'former', role: 'root' });
+  await visit(page, 'maintenance');
+  await button(page, 'Defragment').click();
+  await call('/v3/auth/user/revoke', { name: 'former', role: 'root' });
+  await press(page, 'Defragment');
+  await redrawn(page, () => button(page, 'Show what you may do now').click());
+  await page.getByText('It needs the role root.').waitFor();
+}
+
+/** The role root needs no record, and the table of the users shows it all the same. */
+export async function unrecordedRoot() {
+  await addUser('admin', 'root');
+  const page = await open('users');
+  const rows = page.getByRole('table', { name: 'Users and their roles' }).locator('tr');
+  await rows.first().waitFor();
+  assert.deepEqual(await rows.allTextContents(), ['Userroot', 'admin✓']);
+}
+
+/** Permissions that adjoin add up, and those with a gap between them do not. */
+export async function adjoiningPermissions() {
+  await call('/v3/auth/role/add', { name: 'parts' });
+  await addUser('parts', 'parts');
+  for (const [key, end] of [
+    ['/p/m', '/p0'],
+    ['/p/', '/p/m'],
+    ['/q/', '/q/m'],
+    ['/q/n', '/q0'],
+  ]) {
+    await call('/v3/auth/role/grant', {
+      name: 'parts',
+      perm: { permType: 'READWRITE', key: base64(key), range_end: base64(end) },
+    });
+  }
+
+  const page = await openAs('parts', 'keys?prefix=/p/');
+  await page.getByText('There are no keys here.').waitFor();
+  await button(page, 'Delete all').waitFor();
+  await visit(page, 'keys?prefix=/q/');
+  await page.getByText('parts may read only these keys:').waitFor();
+  assert.equal(await button(page, 'Delete all').count(), 0);
+  await button(page, 'New key').click();
+  await page.keyboard.type('m\n');
+  await page.getByText('You may not write this key.').waitFor();
+}
+
+/** etcdctl knows the user of a certificate, here one who has just lost all roles. */
+export async function certificateRights(...flags) {
+  const page = await open('users', { from: await serve(`--endpoints=${base}`, ...flags) });
+  await button(page, 'Revoke root from client').click();
+  await press(page, 'Revoke');
+  await redrawn(page, () => press(page, 'Give it up'));
+  await visit(page, 'keys');
+  await page.getByText('client may read no keys.').waitFor();
+}
+
+/** Nothing that a user has saved, typed or searched is left for the next one. Needs the console of a member. */
+export async function logOut() {
+  const page = await openAs('ann', 'key?key=/w/hunter1&edit=1');
+  await page.getByLabel('Value').fill('hunter2');
+  await redrawn(page, () => button(page, 'Save').click());
+  await button(page, 'Edit').click();
+  await page.getByLabel('Value').fill('hunter3');
+  assert.match(await page.textContent('#commands'), /hunter2/);
+  await button(page, 'Log out').click();
+  await Promise.all([page.waitForEvent('load'), press(page, 'Log out')]);
+  await logIn(page, 'root', PASSWORD);
+  await page.getByText('led by m1').waitFor();
+  assert.doesNotMatch(page.url() + (await page.content()), /hunter|\bann\b/);
+  await page.goto(`${base}/console/#/key?key=/w/hunter1`);
+  await page.locator('.value', { hasText: 'hunter2' }).waitFor();
+
+  // A login that has ended is continued only by its own user.
+  await addUser('leaver', 'ann');
+  const other = await openAs('leaver', 'limits');
+  await call('/v3/auth/user/changepw', { name: 'leaver', password: 'other' });
+  assert.equal(await other.getByRole('dialog').getByLabel('User').isEditable(), false);
+  await Promise.all([other.waitForEvent('load'), press(other, 'Log in as somebody else')]);
+  await logIn(other, 'ann', PASSWORD);
+  await other.locator('#account', { hasText: 'ann' }).waitFor();
+}
+
+/** The table of locks names the users, has a filter, and revokes a holder's lease. */
+export async function lockTable() {
+  await resetKeys();
+  const page = await openAs('root', 'leases');
+  const locks = page.getByRole('table', { name: 'Locks and elections' }).locator('tbody tr');
+  await locks.filter({ hasText: '/r/lockholds itroot' }).waitFor();
+  await page.getByLabel('Filter').fill('/W/');
+  assert.deepEqual(await locks.locator('th').allTextContents(), ['/w/lock']);
+  await button(locks, 'Revoke…').click();
+  await redrawn(page, () => revoke(page));
+  await page.getByText('1 lease').waitFor();
+  assert.deepEqual([await page.getByLabel('Filter').inputValue(), await locks.count()], ['/W/', 0]);
+
+  // An ordinary user learns no other user's name.
+  const ordinary = await openAs('ann', 'leases');
+  assert.doesNotMatch(await row(ordinary, 'holds it').textContent(), /root|Revoke/);
+}
