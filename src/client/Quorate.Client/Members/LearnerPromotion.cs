@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Quorate.Client.Connections;
 using Quorate.Protocol;
 
 namespace Quorate.Client.Members;

@@ -50,8 +50,7 @@ internal static class ChildProcess
     {
         if (OperatingSystem.IsWindows())
         {
-            return await Task.Run(() => WindowsChildProcess.Run(words, environment, input: null, rules.Kill))
-                .ConfigureAwait(false);
+            return await WindowsChildProcess.RunAsync(words, environment, rules.Kill).ConfigureAwait(false);
         }
 
         bool adopts = ProcessWatchdog.OwnsProcess && ProcessTable.TryAdoptOrphans();

@@ -14,6 +14,11 @@ internal static class WindowsChildProcess
     private const int FileNotFound = 2;
     private const int PathNotFound = 3;
 
+    /// <summary>Runs a command that reads this process's standard input.</summary>
+    public static Task<(int Code, string? Fault)> RunAsync(IReadOnlyList<string> words,
+        IReadOnlyDictionary<string, string> environment, CancellationToken stop) =>
+        Task.Run(() => Run(words, environment, input: null, stop), CancellationToken.None);
+
     public static (int Code, string? Fault) Run(IReadOnlyList<string> words, IReadOnlyDictionary<string, string> environment,
         SafeFileHandle? input, CancellationToken stop)
     {

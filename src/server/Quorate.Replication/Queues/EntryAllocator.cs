@@ -1,6 +1,5 @@
 using Grpc.Core;
 using Quorate.Fairness;
-using Quorate.Protocol;
 
 namespace Quorate.Replication.Queues;
 

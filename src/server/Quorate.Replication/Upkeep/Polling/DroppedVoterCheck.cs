@@ -1,4 +1,3 @@
-using Quorate.Diagnostics.Supervision;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 

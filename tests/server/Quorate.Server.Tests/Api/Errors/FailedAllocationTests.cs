@@ -1,6 +1,5 @@
 using Grpc.Core;
 using Quorate.Fairness;
-using Quorate.Protocol;
 using Quorate.Replication.Queues;
 using Quorate.Server.Api.Calls;
 
