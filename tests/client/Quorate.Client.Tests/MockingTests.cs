@@ -13,7 +13,7 @@ public sealed class MockingTests
     public void Each_public_class_can_be_mocked_or_constructed_or_has_a_factory_method() => Assert.All(
         Classes.Where(type => type.IsSealed && type.GetConstructors().Length == 0),
         type => Assert.Contains(type.GetMethods().Concat(typeof(EtcdModelFactory).GetMethods()),
-            method => method.IsStatic && method.ReturnType == type));
+            method => method.IsStatic && method.ReturnType.HasSameMetadataDefinitionAs(type)));
 
     [Fact]
     public void All_members_of_the_client_and_its_handles_are_virtual() => Assert.All(

@@ -64,7 +64,7 @@ public sealed class MirrorLeftoverTests : IAsyncLifetime
 
         await _client.EnableAuthAsync();
         using var warnings = new StringWriter();
-        EtcdClient ann = _cluster.Connect(options => options with { User = "ann", Password = "p" });
+        EtcdClient ann = _cluster.Connect(options => options with { User = "ann", Password = "p", KeepsEtcdTexts = true });
         await new Mirror(ann, ann, Keys(skipsLeased: false), 128, warnings).WarnOfOtherKeysAsync();
         Assert.Contains("cannot be counted (etcdserver: permission denied)", warnings.ToString());
     }

@@ -193,8 +193,8 @@ internal sealed class LongReadLimiter(Func<StoreStateView> beginRead)
                 .Except([newest.Rows.Committing, newest.Rows.Current]).Sum(batch => batch?.MemorySize ?? 0);
     }
 
-    private void ScheduleCheck() => Supervisor.Require("old-states", Task.Delay(Interval, Time).ContinueWith(_ => CheckPeriodically(),
-        CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default));
+    private void ScheduleCheck() => Supervisor.Require("old-states", Task.Delay(Interval, Time).ContinueWith(
+        _ => CheckPeriodically(), CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default));
 
     private void CheckPeriodically()
     {

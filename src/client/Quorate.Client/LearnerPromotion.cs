@@ -1,7 +1,8 @@
 using Grpc.Core;
+using Quorate.Client.Members;
 using Quorate.Protocol;
 
-namespace Quorate.Client.Members;
+namespace Quorate.Client;
 
 /// <summary>
 /// Requests the promotion of a learner. While authentication is on, it calls the leader if it can reach it. A follower of Go etcd
