@@ -72,6 +72,10 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
     /// Makes a unary call with the generated messages, for requests that have no method in this class. The client chooses the
     /// member and adds its time limit, token and namespace.
     /// </summary>
+    /// <param name="call">
+    /// Starts the call on the given invoker, and does nothing else. After a failure, it runs once more on an invoker that sends
+    /// nothing, so that the error can name the request.
+    /// </param>
     /// <param name="isRead">The call changes nothing or is idempotent, so the client may repeat it at another member.</param>
     /// <exception cref="EtcdException">The cluster refused the request, or no member can be reached.</exception>
     public virtual Task<T> CallAsync<T>(Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call, bool isRead,

@@ -12,7 +12,7 @@ public sealed class UpstreamTests
     public async Task The_proxy_forwards_the_gRPC_status_and_the_troubleshooting_trailer_of_a_members_error_response()
     {
         await using FakeServer member = await FakeServer.StartAsync();
-        await using EtcdClient client = Patient.Client(member.Endpoint);
+        await using EtcdClient client = Connect(member.Endpoint);
         var refusal = new RpcException(new Status(StatusCode.Unavailable, "etcdserver: unhealthy cluster"),
             new Metadata { { EtcdException.AdviceTrailer, "start m3"u8.ToArray() } });
         RpcException error = await Assert.ThrowsAsync<RpcException>(() =>
@@ -27,7 +27,7 @@ public sealed class UpstreamTests
         var election = new LeaderlessElection();
         await using FakeServer first = await FakeServer.StartAsync(election), second = await FakeServer.StartAsync(election),
             third = await FakeServer.StartAsync(election);
-        await using EtcdClient client = Patient.Client(first.Endpoint, second.Endpoint, third.Endpoint);
+        await using EtcdClient client = Connect(first.Endpoint, second.Endpoint, third.Endpoint);
         var responses = new CountingWriter();
 
         RpcException error = await Assert.ThrowsAsync<RpcException>(() => new Upstream(client, new Accounts()).StreamAsync(
@@ -40,7 +40,7 @@ public sealed class UpstreamTests
     public async Task Writes_beyond_the_memory_wait_until_earlier_ones_end_even_with_an_error()
     {
         await using FakeServer member = await FakeServer.StartAsync();
-        await using EtcdClient client = Patient.Client(member.Endpoint);
+        await using EtcdClient client = Connect(member.Endpoint);
         var upstream = new Upstream(client, new Accounts(192 << 10));
         TaskCompletionSource<string>[] responses = [new(), new(), new(), new(), new(), new()];
         int forwarded = 0;
@@ -65,7 +65,7 @@ public sealed class UpstreamTests
     {
         await using FakeServer member = await FakeServer.StartAsync();
         await using var relay = new Relay(member.Endpoint);
-        await using EtcdClient client = Patient.Client(relay.Endpoint);
+        await using EtcdClient client = Connect(relay.Endpoint);
         int sent = 0;
         relay.Cut();
 
@@ -76,6 +76,10 @@ public sealed class UpstreamTests
 
         Assert.Equal(1, await writing);
     }
+
+    /// <summary>Returns a client that keeps etcd's texts, as that of the proxy does.</summary>
+    private static EtcdClient Connect(params string[] endpoints) =>
+        new(Patient.Options with { Endpoints = endpoints, KeepsEtcdTexts = true });
 
     /// <summary>Refuses the first stream, and ends each later one after a response.</summary>
     private sealed class LeaderlessElection : Election.ElectionBase
