@@ -63,7 +63,8 @@ public sealed class ReplicaTests : IDisposable
 
         await client.PutAsync("large", new string('v', SmallQuota));
 
-        await (isVoterSmall ? Eventually.HoldsAsync(() => replica.Member.Alarms.Count > 0) : Task.CompletedTask);
+        // Either member may apply the alarm first.
+        await Eventually.HoldsAsync(() => !isVoterSmall || (replica.Member.Alarms.Count > 0 && voter.Member.Alarms.Count > 0));
         Assert.Equal(isVoterSmall ? EtcdErrorKind.NoSpace : null, await FailureOfAsync(() => client.PutAsync("small", "")));
         Assert.Equal(isVoterSmall ? [voter.Member.Id] : [], voter.Member.Alarms.Select(alarm => alarm.MemberID));
     }
