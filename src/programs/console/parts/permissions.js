@@ -29,7 +29,7 @@ export async function readRole(role, signal) {
     role,
     reads: permType !== 'WRITE',
     writes: permType !== 'READ',
-    key: fromBase64(key),
+    key: role === 'root' && !key ? Uint8Array.of(0) : fromBase64(key),
     end: fromBase64(range_end),
   }));
 }
@@ -64,10 +64,16 @@ export async function readPermissions(signal, onlyUser) {
 }
 
 /**
+ * A permission with an empty key, which old releases of etcd stored, covers nothing.
+ *
  * @param {Permission} permission
  * @param {Uint8Array} key
  */
 export function covers({ key: from, end }, key) {
+  if (!from.length) {
+    return false;
+  }
+
   if (!end.length) {
     return compare(from, key) === 0;
   }
@@ -80,12 +86,16 @@ export const verbsOf = ({ reads, writes }) => [reads && 'read', writes && 'write
 
 /** @param {Permission} permission */
 export function nameOf({ key, end }) {
+  if (!key.length) {
+    return 'nothing (its key is empty)';
+  }
+
   if (!end.length) {
     return show(key);
   }
 
   if (isOpenEnd(end)) {
-    return key.length <= 1 && !key[0] ? 'all keys' : `from ${show(key)} on`;
+    return isOpenEnd(key) ? 'all keys' : `from ${show(key)} on`;
   }
 
   const isPrefix =

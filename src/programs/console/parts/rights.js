@@ -34,7 +34,7 @@ export async function refreshRights() {
     const roles = user?.roles ?? [];
     const isRoot = roles.includes('root');
     const permissions = isRoot ? [] : await Promise.all(roles.map((role) => readRole(role)));
-    own = user && !isRoot ? { name, roles, permissions: permissions.flat() } : null;
+    own = user && !isRoot ? { name, roles, permissions: permissions.flat().filter(({ key }) => key.length) } : null;
     session.isRoot = isRoot;
   }
 

@@ -231,6 +231,17 @@ export async function unrecordedRoot() {
   assert.deepEqual(await rows.allTextContents(), ['Userroot', 'admin✓']);
 }
 
+/** No member accepts a permission with an empty key any more, so the test puts one into the response. */
+export async function emptyKey() {
+  await call('/v3/auth/role/add', { name: 'old' });
+  await addUser('veteran', 'old');
+  const json = { perm: [{ permType: 'READWRITE', range_end: base64('\0') }] };
+  const prepare = (page) => page.route('**/v3/auth/role/get', (route) => route.fulfill({ json }));
+  const page = await open('users?user=veteran&key=k', { prepare });
+  await page.getByText('nothing (its key is empty)').first().waitFor();
+  assert.equal(await page.locator('.answer').textContent(), 'veteran may neither read nor write it.');
+}
+
 /** Permissions that adjoin add up, and those with a gap between them do not. */
 export async function adjoiningPermissions() {
   await call('/v3/auth/role/add', { name: 'parts' });
