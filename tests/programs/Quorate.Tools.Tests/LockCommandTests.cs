@@ -61,14 +61,25 @@ public sealed class LockCommandTests
     [NotOnWindows]
     public async Task Without_kill_on_loss_a_command_succeeds_if_its_key_outlasts_an_outage_that_is_longer_than_the_TTL()
     {
-        string running = Path.GetTempFileName();
-        await using FakeServer server = await FakeServer.StartAsync(new Keys(), new Outage(() => File.Delete(running)));
+        // On a busy machine, the lease can end before the lock is acquired. The command then never begins, and gets a longer one.
+        for (int ttl = 1; ; ttl *= 2)
+        {
+            string running = Path.GetTempFileName();
+            await using FakeServer server = await FakeServer.StartAsync(new Keys(), new Outage(() => File.Delete(running), ttl));
 
-        (int code, _, _) = await InProcessEtcdctl.RunAsync([$"--endpoints={server.Endpoint}", "lock", "--kill-on-loss=false",
-            "door", "--", "sh", "-c",
-            """for _ in $(seq 600); do [ -e "$0" ] || exit 0; sleep 0.1; done; exit 9""", running]);
+            (int code, _, _) = await InProcessEtcdctl.RunAsync([$"--endpoints={server.Endpoint}", "lock", "--kill-on-loss=false",
+                "door", "--", "sh", "-c",
+                """: > "$0.began"; for _ in $(seq 900); do [ -e "$0" ] || exit 0; sleep 0.1; done; exit 9""", running]);
 
-        Assert.Equal(0, code);
+            bool hasBegun = File.Exists($"{running}.began");
+            File.Delete($"{running}.began");
+            File.Delete(running);
+            if (hasBegun || ttl == 16)
+            {
+                Assert.Equal(0, code);
+                return;
+            }
+        }
     }
 
     [Fact]
@@ -83,21 +94,21 @@ public sealed class LockCommandTests
         Assert.Equal((0, "door/ff"), (code, keys.Deleted));
     }
 
-    /// <summary>Grants a lease of one second and never renews it. Reports an attempt that comes after twice that time.</summary>
-    private sealed class Outage(Action outlasted) : Lease.LeaseBase
+    /// <summary>Grants a lease and never renews it. Reports an attempt that comes after twice its TTL.</summary>
+    private sealed class Outage(Action outlasted, int ttl = 1) : Lease.LeaseBase
     {
         private long _granted;
 
         public override Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
         {
             _granted = Environment.TickCount64;
-            return Task.FromResult(new LeaseGrantResponse { ID = 255, TTL = 1 });
+            return Task.FromResult(new LeaseGrantResponse { ID = 255, TTL = ttl });
         }
 
         public override Task LeaseKeepAlive(IAsyncStreamReader<LeaseKeepAliveRequest> requestStream,
             IServerStreamWriter<LeaseKeepAliveResponse> responseStream, ServerCallContext context)
         {
-            if (Environment.TickCount64 - _granted > 2000)
+            if (Environment.TickCount64 - _granted > 2000 * ttl)
             {
                 outlasted();
             }
