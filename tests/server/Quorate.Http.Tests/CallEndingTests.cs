@@ -55,6 +55,23 @@ public sealed class CallEndingTests : CallTestBase
         Assert.Contains(StatusOk, await TrailersAsync(1));
     }
 
+    [Fact]
+    public async Task A_connection_whose_work_ends_before_the_answer_to_its_ping_still_names_its_last_stream()
+    {
+        var finish = new TaskCompletionSource();
+        int calls = 0;
+        await BeginAsync(only: Endless((_, _, _) => ++calls == 1 ? finish.Task : throw MemoryBudgetError.Error()));
+        await OpenAsync(1, Echo);
+        await OpenAsync(3, Echo);
+        await NextAsync(FrameType.Ping);
+
+        finish.SetResult();
+        Assert.Contains(StatusOk, await TrailersAsync(1));
+        await Eventually.HoldsAsync(() => !Client.Server.HasWork(TimeSpan.Zero));
+
+        Assert.Equal([0, 0, 0, 3, 0, 0, 0, 0], (await NextAsync(FrameType.GoAway)).Payload);
+    }
+
     [Theory]
     [InlineData("content-length", "1")]
     [InlineData("odd!name", "value ")]

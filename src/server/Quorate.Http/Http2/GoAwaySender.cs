@@ -36,7 +36,19 @@ internal sealed class GoAwaySender(
     /// <summary>Takes the client's answer to any ping. The caller holds the lock, and sends the output.</summary>
     public void RecordAcknowledgement(long payload)
     {
-        if (payload == PingPayload && _lastStream is { } last)
+        if (payload == PingPayload)
+        {
+            NameLastStream();
+        }
+    }
+
+    /// <summary>
+    /// Writes the second GOAWAY now if it waits for a ping. A client needs it before the connection closes, to know that it may
+    /// repeat its later calls. The caller holds the lock, and sends the output.
+    /// </summary>
+    public void NameLastStream()
+    {
+        if (_lastStream is { } last)
         {
             _lastStream = null;
             writer.WriteGoAway(last, Http2Error.None, "");

@@ -164,6 +164,10 @@ internal sealed class Http2Connection : IRunningCalls
             bool isReading = _delivery.HasProgressed(patience);
             hasWork = _streams.Open.Any(stream => stream.IsInProgress || (stream.Pending is not null && isReading))
                 || _delivery.Probe(patience) || _goAway.IsUnderWay;
+            if (!hasWork && _streams.Open.Count == 0)
+            {
+                _goAway.NameLastStream();
+            }
         }
 
         _sender.Send();
