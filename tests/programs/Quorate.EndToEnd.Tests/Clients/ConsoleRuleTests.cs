@@ -16,10 +16,11 @@ public sealed class ConsoleRuleTests
     public Task A_member_offers_each_user_only_what_that_user_may_do() => RunAsync(Programs.Etcd,
         "enableAuthentication member", "everyRole", "demotion", "adjoiningPermissions", "lockTable", "logOut");
 
+    /// <summary>Go etcd has no observers, and some of its releases tell their status only to root.</summary>
     [Fact]
     [Interop]
     public Task Etcdctl_offers_each_user_of_Go_etcd_only_what_that_user_may_do() => RunAsync(GoEtcd.Newest.Etcd,
-        "enableAuthentication etcdctl", "everyRole", "demotion", "adjoiningPermissions");
+        "enableAuthentication etcdctl", "everyRole sizes members maintenance", "demotion", "adjoiningPermissions");
 
     private static async Task RunAsync(string program, params string[] scenarios)
     {

@@ -46,22 +46,31 @@ function pagesOf(revisions) {
     ...ofFolder('/r/'),
     'all keys': ['keys', `.keys li, ${refused}`],
     import: ['import', ':text("File from Export"), :text("You may not")'],
-    members: ['members', 'tbody tr'],
+    members: ['members', 'tbody tr, .fault:text("denied")'],
     sizes: ['sizes?prefix=/w/', '.sizes :is(dl, .fault)'],
     leases: ['leases', 'tbody.known'],
     users: ['users', ':text("Users and their roles")'],
     limits: ['limits', '.summary:not(:empty)'],
     load: ['load', 'figure'],
     calls: ['calls', '.calls :is(table, :text("No recorded"), :text("Not known"))'],
-    maintenance: ['maintenance', ':text("The latest revision")'],
+    maintenance: ['maintenance', ':text("The latest revision"), .fault:text("denied")'],
   };
+}
+
+/** Unlike `visit`, this cannot mistake a drawing that an earlier action has begun for that of the new page. */
+async function replacePage(page, hash) {
+  const old = await page.evaluateHandle(async (target) => {
+    await new Promise((resolve) => (addEventListener('hashchange', resolve, { once: true }), (location.hash = target)));
+    return document.querySelector('main > div');
+  }, hash);
+  await page.waitForFunction((element) => !element?.isConnected, old);
 }
 
 const press = (page, name) => button(page.getByRole('dialog').last(), name).click();
 const agree = (name, text) => async (page) => (await press(page, name), await notice(page, text));
 const shows = (selector) => (page) => page.locator(selector).first().waitFor();
 const save = async (page) => (
-  await page.getByLabel('Value').fill('typed'),
+  await page.getByRole('textbox', { name: 'Value' }).fill('typed'),
   await button(page, 'Save').click(),
   notice(page, 'Saved')
 );
@@ -155,8 +164,10 @@ const OFFERS = {
 /**
  * Each user opens each page, gets exactly the expected actions, and carries them out. Other scenarios carry out those that only
  * root gets.
+ *
+ * @param {...string} refusable Pages that the cluster may refuse to show, for reasons that a user's roles do not tell.
  */
-export async function everyRole() {
+export async function everyRole(...refusable) {
   await call('/v3/auth/role/grant', { name: 'ann', perm: { permType: 'READ', ...keysOf('/r/') } });
   await call('/v3/auth/role/add', { name: 'quorate-observer' });
   await addUser('oncall', 'quorate-observer');
@@ -166,7 +177,7 @@ export async function everyRole() {
     let visits = 0;
     const show = async (name) => {
       const [place, content] = pages[name];
-      await visit(page, `${place}${place.includes('?') ? '&' : '?'}visit=${++visits}`);
+      await replacePage(page, `#/${place}${place.includes('?') ? '&' : '?'}visit=${++visits}`);
       await page.locator('main').locator(content).first().waitFor();
     };
     const actions = page.locator('main :is(button, .button, .events a:text("Undo")):visible');
@@ -176,8 +187,8 @@ export async function everyRole() {
       const offered = [...new Set(await actions.allTextContents())].filter((title) => !VIEWING.test(title));
       assert.equal(offered.join(', '), offers[name] ?? '', `${user} on ${name}`);
 
-      // Only Go etcd's refusal tells that it has no observers, and so shows none the sizes.
-      assert.ok(name === 'sizes' || !(await page.textContent('body')).includes('permission denied'), `${user} on ${name}`);
+      const isDenied = (await page.textContent('body')).includes('permission denied');
+      assert.ok(!isDenied || refusable.includes(name), `${user} on ${name}`);
       for (const title of offered.filter((each) => SEQUELS[each] && name !== 'users')) {
         const kind = user === 'root' ? title : `${pages[name][0].replace(/(\/.\/).*/, '$1')} ${title}`;
 
