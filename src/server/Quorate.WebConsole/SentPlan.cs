@@ -16,7 +16,7 @@ internal static class SentPlan
         IAsyncEnumerable<PlanStep> plan)
     {
         PlanReview review = await PlanReview.BeginAsync(live, PlanKind.Reverse, newLeaseTtl: null, call.Cancellation);
-        var planner = new ReversePlanner(live, kind, call.Leases().NewTtl);
+        var planner = new ReversePlanner(live, kind, call.Leases().NewTtl, call.Start()!.Value);
         try
         {
             return await SendAsync(call, review, planner.PlanAsync(plan, call.Cancellation), notes: []);

@@ -41,7 +41,8 @@ internal static class WayBack
         runner.Output.Say($"Plan to revert what this {kind.Command} has written after revision {start}:");
         try
         {
-            await stored.AddAsync(new ReversePlanner(live, kind, leases.NewTtl).PlanAsync(plan, default)).ConfigureAwait(false);
+            var planner = new ReversePlanner(live, kind, leases.NewTtl, start);
+            await stored.AddAsync(planner.PlanAsync(plan, default)).ConfigureAwait(false);
         }
         catch (EtcdCompactedException)
         {

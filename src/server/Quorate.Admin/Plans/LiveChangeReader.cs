@@ -32,10 +32,11 @@ internal static class LiveChangeReader
     /// Returns the changes in the revisions from <c>first</c> to <c>last</c>, both inclusive. The cluster must have reached
     /// <c>last</c> already.
     /// </summary>
+    /// <param name="keys">The keys to read instead of the prefix.</param>
     /// <exception cref="EtcdCompactedException">One of the revisions is compacted.</exception>
     /// <exception cref="EtcdException">The user may not read the prefix, or the connection was lost.</exception>
     public static async IAsyncEnumerable<Event> ReadAsync(LivePrefixClient live, long first, long last,
-        [EnumeratorCancellation] CancellationToken cancellation)
+        [EnumeratorCancellation] CancellationToken cancellation, KeyRange? keys = null)
     {
         if (first > last)
         {
@@ -44,7 +45,8 @@ internal static class LiveChangeReader
 
         // One revision may have a million changes, which would exceed the size limit of a single response. The watch therefore
         // lets the member send a revision in fragments.
-        var create = new WatchCreateRequest { Key = live.Range.Key, RangeEnd = live.Range.End, StartRevision = first };
+        KeyRange range = keys ?? live.Range;
+        var create = new WatchCreateRequest { Key = range.Key, RangeEnd = range.End, StartRevision = first };
         create.Fragment = true;
         create.WatchId = IdleWatchProgress.WatchId;
         using var watch = new WatchReader(live.Client, create, cancellation)

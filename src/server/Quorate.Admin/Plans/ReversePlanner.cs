@@ -1,4 +1,6 @@
 using System.Runtime.CompilerServices;
+using Google.Protobuf;
+using Quorate.Client;
 using Quorate.Protocol.KeyValues;
 
 namespace Quorate.Admin.Plans;
@@ -14,7 +16,8 @@ namespace Quorate.Admin.Plans;
 /// </remarks>
 /// <param name="kind">The kind of the plan that is reverted.</param>
 /// <param name="newLeaseTtl">The TTL of the lease that it has granted for keys that could not keep their own.</param>
-internal sealed class ReversePlanner(LivePrefixClient live, PlanKind kind, TimeSpan? newLeaseTtl)
+/// <param name="start">The revision before its first write.</param>
+internal sealed class ReversePlanner(LivePrefixClient live, PlanKind kind, TimeSpan? newLeaseTtl, long start)
 {
     /// <summary>Returns a step for each key that goes back, and a skipped one for each that cannot. It writes nothing.</summary>
     /// <param name="plan">
@@ -25,7 +28,7 @@ internal sealed class ReversePlanner(LivePrefixClient live, PlanKind kind, TimeS
     {
         IAsyncEnumerable<(PlanStep Planned, KeyValue? Now)> keys =
             live.LookUpAsync(plan.Where(step => step.Writes), step => step.Key, PlanWriter.SizeOf, cancellation);
-        PlanPosition? end = await FindEndAsync(keys).ConfigureAwait(false);
+        PlanPosition? end = await FindEndAsync(keys, cancellation).ConfigureAwait(false);
         bool isSourceBack = false;
         await foreach ((PlanStep planned, KeyValue? now) in keys.ConfigureAwait(false))
         {
@@ -47,46 +50,68 @@ internal sealed class ReversePlanner(LivePrefixClient live, PlanKind kind, TimeS
         }
     }
 
-    /// <summary>Returns the first step that the plan has certainly not reached; null if it may have finished.</summary>
-    private async Task<PlanPosition?> FindEndAsync(IAsyncEnumerable<(PlanStep Planned, KeyValue? Now)> keys)
+    /// <summary>Returns the first step whose key nobody has written, so that the plan ended before it; null for none.</summary>
+    /// <remarks>
+    /// An undo continues behind a key that it may not write. Ending there too leaves some of its writes, which is safer than
+    /// reverting those of others.
+    /// </remarks>
+    private async Task<PlanPosition?> FindEndAsync(IAsyncEnumerable<(PlanStep Planned, KeyValue? Now)> keys,
+        CancellationToken cancellation)
     {
-        PlanPosition? end = null, unwrittenLastCopy = null;
-        bool isSourceUntouched = false;
+        PlanPosition? end = null;
+        PlanPosition? lastDone = null;
+        List<PlanPosition> missing = [];
         await foreach ((PlanStep planned, KeyValue? now) in keys.ConfigureAwait(false))
         {
-            // A missing key proves nothing, because somebody may have deleted it again. Nor does a put of an undo, which skips
-            // the keys that it cannot write.
-            bool isUntouched = now?.ModRevision == planned.Now?.ModRevision;
-            if (isUntouched && now is not null && (kind.IsStrict || planned.Then is null))
+            var position = PlanPosition.Of(planned);
+            if (now is null && planned.Now is null)
             {
-                EndAt(PlanPosition.Of(planned));
+                missing.Add(position);
             }
-
-            if (planned.Then is null)
+            else if (now?.ModRevision == planned.Now?.ModRevision)
             {
-                isSourceUntouched = isUntouched;
+                end = Earlier(position, end);
             }
-            else if (kind == PlanKind.Rename)
+            else if (now?.Value == planned.Then?.Value && lastDone?.Precedes(position) != false)
             {
-                unwrittenLastCopy = isUntouched && isSourceUntouched ? PlanPosition.Of(planned) : null;
+                lastDone = position;
             }
         }
 
-        // A rename deletes nothing before its last copy is written.
-        if (unwrittenLastCopy is { } copy)
+        // A key that is still missing may have been written and deleted again. That matters only before a step that seems done.
+        missing.RemoveAll(position => lastDone is not { } done || done.Precedes(position) || end?.Precedes(position) == true);
+        foreach (PlanPosition position in await FindUnwrittenAsync(missing, cancellation).ConfigureAwait(false))
         {
-            EndAt(copy);
+            end = Earlier(position, end);
         }
 
         return end;
 
-        void EndAt(PlanPosition position)
+        static PlanPosition? Earlier(PlanPosition one, PlanPosition? other) => other?.Precedes(one) == true ? other : one;
+    }
+
+    /// <summary>Returns the steps whose keys do not occur in the history since the plan's start.</summary>
+    private async Task<IEnumerable<PlanPosition>> FindUnwrittenAsync(List<PlanPosition> steps, CancellationToken cancellation)
+    {
+        if (steps.Count == 0)
         {
-            if (end is not { } known || position.Precedes(known))
+            return [];
+        }
+
+        Dictionary<ByteString, PlanPosition> unwritten = steps.ToDictionary(step => step.Key);
+        IEnumerable<EtcdBytes> names = steps.Select(step => (EtcdBytes)step.Key.Memory);
+        var range = KeyRange.Between(names.Min(), (byte[])[.. names.Max().Memory.Span, 0]);
+        long head = (await live.ReadHeadAsync(cancellation).ConfigureAwait(false)).Revision;
+        await foreach (Event change in LiveChangeReader.ReadAsync(live, start + 1, head, cancellation, range)
+            .ConfigureAwait(false))
+        {
+            if (unwritten.Remove(change.Kv.Key) && unwritten.Count == 0)
             {
-                end = position;
+                break;
             }
         }
+
+        return unwritten.Values;
     }
 
     /// <summary>Returns null if the key is as it was before the plan.</summary>

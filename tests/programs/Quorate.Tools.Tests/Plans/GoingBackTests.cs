@@ -42,6 +42,8 @@ public sealed class GoingBackTests : IAsyncLifetime
     [InlineData("put p/a 1|put p/b 2|put p/c 3|put p/d 4|del s/a|del s/c", "p/c=3 s/a=1 s/b=2 s/d=4")]
     [InlineData("put p/a 1|put p/b 2|put p/c 3|put p/d 4|del s/a s/c|put s/a default", "p/a=1 s/a=default s/b=2 s/c=3 s/d=4")]
     [InlineData("put p/a 1|put p/b 2|put p/c 3|put p/d 4|del s/a s/e|del p/d", "s/a=1 s/b=2 s/c=3 s/d=4")]
+    [InlineData("put p/a 1|put p/b 2|del s/ --prefix", "p/a=1 p/b=2")]
+    [InlineData("put p/a 1|put p/b 2|put p/c 3|put p/d 4|del s/a s/c|del p/d", "s/a=1 s/b=2 s/c=3 s/d=4")]
     public async Task A_rename_goes_back_without_reviving_a_deleted_source_or_removing_a_last_copy(string history, string state)
     {
         await RunAllAsync(["put s/a 1", "put s/b 2", "put s/c 3", "put s/d 4", .. history.Split('|')]);
@@ -76,6 +78,19 @@ public sealed class GoingBackTests : IAsyncLifetime
 
         Assert.Contains("skip    \"p/a\"", await RunAsync($"{command} --start-revision=5 --reverse -y"));
         Assert.Equal("p/b=2 p/c=1 p/z=0", await StateAsync());
+    }
+
+    /// <summary>The plan has stopped after p/a. Somebody else gives p/c the planned value.</summary>
+    [Theory]
+    [InlineData("import -")]
+    [InlineData("undo p/ --revision=4 --until-revision=5")]
+    public async Task A_key_that_an_interrupted_plan_had_not_reached_stays_even_with_the_planned_value(string command)
+    {
+        _file = """{"prefix":"p/","keys":[{"key":"p/a","value":"1"},{"key":"p/b","value":"2"},{"key":"p/c","value":"3"}]}""";
+        await RunAllAsync("put p/a 1", "put p/b 2", "put p/c 3", "del p/ --prefix", "put p/a 1", "put p/c 3");
+
+        Assert.Contains("skip    \"p/c\"", await RunAsync($"{command} --start-revision=5 --reverse -y"));
+        Assert.Equal("p/c=3", await StateAsync());
     }
 
     [Fact]
