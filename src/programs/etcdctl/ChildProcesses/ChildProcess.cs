@@ -72,8 +72,8 @@ internal static class ChildProcess
         await ((Task)exit).WaitAsync(stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         // A SIGTERM for the whole process group can end a shell before this process has handled its own, while the shell's step
-        // is still shutting down. So that end counts as a stop too.
-        if (stop.IsCancellationRequested || signal == UnixProcess.Terminate)
+        // is still shutting down. So that end counts as a stop too, and so does one by Ctrl-\, which steps such as a JVM survive.
+        if (stop.IsCancellationRequested || signal is UnixProcess.Terminate or UnixProcess.Quit)
         {
             bool hasGroupSignal = detector is not null && await detector.DetectAsync(rules.Kill).ConfigureAwait(false);
             await tree.EndAsync(rules.Grace, hasGroupSignal, rules.Kill).ConfigureAwait(false);

@@ -1,3 +1,4 @@
+using System.ComponentModel;
 using System.Diagnostics;
 using Quorate.CommandLine;
 
@@ -13,6 +14,9 @@ internal sealed class ProcessTree(IEnumerable<int> roots, Action<IReadOnlyList<i
     private static readonly TimeSpan s_shortestPause = TimeSpan.FromMilliseconds(20);
     private static readonly TimeSpan s_longestPause = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>A process that is younger than this may have been started to clean up after a signal to the group.</summary>
+    private static readonly TimeSpan s_cleanUpAge = TimeSpan.FromSeconds(2);
+
     private List<int> _processes = [.. roots];
 
     /// <summary>If this process adopts the orphans of the tree, the <see cref="ProcessTable.StartOf"/> of its root.</summary>
@@ -23,7 +27,8 @@ internal sealed class ProcessTree(IEnumerable<int> roots, Action<IReadOnlyList<i
     /// </summary>
     /// <param name="hasGroupSignal">
     /// Whether the process group of this process has got SIGTERM already. A second one would end a shell's clean-up, which may
-    /// have steps in other groups too. So SIGTERM is sent only to the processes that remain when those in this group have ended.
+    /// have steps in other groups too. So SIGTERM is sent at once only to the older processes of other groups, for which a shell
+    /// may wait before it cleans up. The others get it if they remain when those in this group have ended.
     /// </param>
     /// <param name="kill">Starts the grace period. Processes that outlast it get SIGKILL, and are not waited for.</param>
     public async Task EndAsync(TimeSpan grace, bool hasGroupSignal, CancellationToken kill)
@@ -31,15 +36,37 @@ internal sealed class ProcessTree(IEnumerable<int> roots, Action<IReadOnlyList<i
         using var expired = new CancellationTokenSource();
         using CancellationTokenRegistration killing = kill.Register(() => expired.CancelAfter(grace));
         Search();
-        await WaitWhileAnyAsync(process => hasGroupSignal && UnixProcess.IsInOwnGroup(process), expired.Token)
-            .ConfigureAwait(false);
-        _processes.ForEach(process => UnixProcess.Signal(process, UnixProcess.Terminate));
+        List<int> first = _processes.FindAll(process => !hasGroupSignal || IsOldStepOfOtherGroup(process));
+        first.ForEach(process => UnixProcess.Signal(process, UnixProcess.Terminate));
+        if (hasGroupSignal)
+        {
+            await WaitWhileAnyAsync(UnixProcess.IsInOwnGroup, expired.Token).ConfigureAwait(false);
+            foreach (int process in _processes.Except(first))
+            {
+                UnixProcess.Signal(process, UnixProcess.Terminate);
+            }
+        }
+
         await WaitWhileAnyAsync(_ => true, expired.Token).ConfigureAwait(false);
         _processes.ForEach(process => UnixProcess.Signal(process, UnixProcess.Kill));
         foreach (int process in _processes.Where(UnixProcess.IsProtected))
         {
             string line = $"Error: process {process} continues without the lock, because etcdctl may not signal it";
             ProgramHost.TryConsole(() => Console.Error.WriteLine(line));
+        }
+    }
+
+    private static bool IsOldStepOfOtherGroup(int id)
+    {
+        try
+        {
+            using Process process = Process.GetProcessById(id);
+            return !UnixProcess.IsInOwnGroup(id) && DateTime.UtcNow - process.StartTime.ToUniversalTime() > s_cleanUpAge;
+        }
+        catch (Exception error) when (error is ArgumentException or InvalidOperationException or Win32Exception)
+        {
+            // The process has ended.
+            return false;
         }
     }
 

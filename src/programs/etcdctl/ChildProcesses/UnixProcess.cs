@@ -7,6 +7,7 @@ namespace Quorate.Etcdctl.ChildProcesses;
 /// <summary>The calls of the C library that start, signal and wait for a process.</summary>
 internal static partial class UnixProcess
 {
+    public const int Quit = 3;
     public const int Kill = 9;
     public const int Terminate = 15;
 
@@ -14,7 +15,6 @@ internal static partial class UnixProcess
     public const int AnyChild = -1;
 
     private const int Probe = 0;
-    private const int Quit = 3;
     private const int BrokenPipe = 13;
     private const int StandardSignals = 31;
     private const int NotPermitted = 1;
