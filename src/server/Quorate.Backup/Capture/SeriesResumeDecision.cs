@@ -18,9 +18,12 @@ internal sealed record SeriesResumeDecision(Position? Position, string Reason = 
     /// <summary>
     /// A rise of the term by this much is taken as a sign of a restore, and so is such a rise of the revision if the end of the
     /// series is compacted. The first restore or recovery raises both by at least a billion, and a cluster is very
-    /// unlikely to advance half as far by itself. A second one adds only the time since the first, so only the lineage shows it.
+    /// unlikely to advance half as far by itself. A second one adds only the time since the first.
     /// </summary>
     private const long RaisedByRestore = 500_000_000;
+
+    /// <summary>What the clock adds to the term of a restore in a second. Elections take more than a day for as much.</summary>
+    private const long RaisedBySecond = 100_000;
 
     /// <param name="head">The header of a current response, with the cluster's id, revision and term.</param>
     /// <exception cref="EtcdException">The member was lost, or refuses.</exception>
@@ -103,11 +106,17 @@ internal sealed record SeriesResumeDecision(Position? Position, string Reason = 
     }
 
     /// <summary>Tells a compaction from a restore or a recovery, which also marks the end of the series as compacted.</summary>
-    private static SeriesResumeDecision JudgeGap(Position end, ResponseHeader head, ulong lineage)
+    internal static SeriesResumeDecision JudgeGap(Position end, ResponseHeader head, ulong lineage)
     {
         if (head.Revision - end.Revision >= RaisedByRestore)
         {
             return Unexpected($"the cluster is at revision {head.Revision}, and was at {end.Revision}: it was restored");
+        }
+
+        // Go etcd has no lineage, so there only the term shows that a restored cluster was restored again.
+        if (end.Term >= RaisedByRestore && head.RaftTerm - end.Term >= RaisedBySecond)
+        {
+            return Unexpected($"the cluster is in term {head.RaftTerm}, and was in {end.Term}: it was restored");
         }
 
         if (lineage != 0 && end.Lineage != 0 && lineage != end.Lineage)

@@ -1,3 +1,5 @@
+using Quorate.Backup.Capture;
+
 namespace Quorate.Backup.Tests.Backups;
 
 /// <summary>The backup finds the end of its series compacted, and must tell a compaction from a recovery.</summary>
@@ -47,6 +49,14 @@ public sealed class LineageGuardTests
 
         Assert.Equal((2, ""), (member.Catalog.Histories.Count, member.Verify().Faults));
     }
+
+    [Theory]
+    [InlineData(6_377_272_399_001, 739_400, true)]
+    [InlineData(6_377_272_399_001, 50, false)]
+    [InlineData(2, 739_400, false)]
+    public void Without_a_lineage_the_term_shows_a_second_restore(long term, long rise, bool isUnexpected) =>
+        Assert.Equal(isUnexpected, SeriesResumeDecision.JudgeGap(new() { Revision = term, Term = (ulong)term },
+            new() { Revision = term + rise, RaftTerm = (ulong)(term + rise) }, lineage: 0).IsUnexpected);
 
     private static async Task BackUpAfterGapAsync(BackedUpMember member)
     {
