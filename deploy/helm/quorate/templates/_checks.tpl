@@ -64,7 +64,11 @@ data must never depend on it.
     {{- $hasCrashed := false }}
     {{- range until (int .spec.replicas) }}
       {{- range lookup "v1" "Pod" $.Release.Namespace (printf "%s-%d" $cluster .) | dig "status" "containerStatuses" list }}
-        {{- $hasCrashed = or $hasCrashed (dig "lastState" "terminated" "exitCode" 0 .) }}
+        {{- /* Only a recent, short run counts, because a power failure leaves a failed run in every pod too. */}}
+        {{- $began := dig "lastState" "terminated" "startedAt" "" . | default "" | toDate "2006-01-02T15:04:05Z07:00" }}
+        {{- if and (dig "lastState" "terminated" "exitCode" 0 .) ($began.After (now | dateModify "-10m")) }}
+          {{- $hasCrashed = true }}
+        {{- end }}
       {{- end }}
     {{- end }}
     {{- if not $hasCrashed }}

@@ -80,8 +80,9 @@ public sealed class KubernetesManifestTests : IDisposable
         await KubectlAsync("label", "namespace", PodManifest.Namespace, "pod-security.kubernetes.io/warn-");
         await KubectlAsync("run", "etcd-1", "--image=quorate");
         Assert.Contains("Try again", await UpgradeWithAsync(ready: 3, available: 0));
-        await KubectlAsync("patch", "pod/etcd-1", "--subresource=status",
-            """--patch={"status":{"containerStatuses":[{"name":"etcd-1","lastState":{"terminated":{"exitCode":137}}}]}}""");
+        await RecordCrashAsync(began: DateTime.UtcNow.AddDays(-1));
+        Assert.Contains("Try again", await UpgradeWithAsync(ready: 3, available: 0));
+        await RecordCrashAsync(began: DateTime.UtcNow);
         Assert.Equal("", await UpgradeWithAsync(ready: 3, available: 0));
 
         // A second cluster needs no force for its later upgrades.
@@ -89,6 +90,11 @@ public sealed class KubernetesManifestTests : IDisposable
             ["--kubeconfig=/dev/null", "template", "other", DeployFolder.PathOf("helm/quorate"), "--set=image=quorate"]));
         await KubectlAsync("create", $"--filename={_folder}/other.yaml");
         Assert.Equal("", await HelmErrorAsync("--dry-run=server", "--take-ownership", "--set=fullnameOverride=other"));
+
+        Task RecordCrashAsync(DateTime began) => KubectlAsync("patch", "pod/etcd-1", "--subresource=status", $$$"""
+            --patch={"status":{"containerStatuses":[{"name":"etcd-1","lastState":
+              {"terminated":{"exitCode":137,"startedAt":"{{{began:s}}}Z"} } }] } }
+            """);
 
         async Task<string> UpgradeWithAsync(int ready, int available, string flag = "--set=rollout.force=false")
         {
