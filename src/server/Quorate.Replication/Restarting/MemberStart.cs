@@ -215,7 +215,7 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
 
     /// <summary>
     /// Whether a peer answers that it runs without this member: it has dropped it, or was recovered or restored since. A peer
-    /// that hangs, or still waits for this member, has acknowledged nothing alone, and must not block a failover after its death.
+    /// that hangs proves nothing, just as one that is down. It may have been forced, but must not block a failover for good.
     /// </summary>
     private async Task<bool> HasPeerGoneOnAsync(StoredState stored, CancellationToken cancellation)
     {

@@ -70,7 +70,7 @@ public sealed class MemberOperationTests
             var request = new MemberPromoteRequest { ID = Convert.ToUInt64(await MixedClusters.IdAsync(ctl, old), 16) };
             EtcdException refusal = await Assert.ThrowsAsync<EtcdException>(() => client.CallAsync(
                 (calls, options) => new Cluster.ClusterClient(calls).MemberPromoteAsync(request, options), isRead: false));
-            Assert.Contains(refusal.Kind, forwarded);
+            Assert.True(forwarded.Contains(refusal.Kind), $"{refusal}");
         }
 
         ClusterMember added = site.Create(Programs.Etcd);
