@@ -5,48 +5,93 @@ using Quorate.Protocol;
 namespace Quorate.Client;
 
 /// <summary>
-/// Requests the promotion of a learner. While authentication is on, it calls the leader if it can reach it. A follower of Go etcd
-/// passes on no login by certificate, and in older releases none at all, and then repeats the request until it times out (spec 04
-/// §4.4).
+/// Requests the promotion of a learner at the client's endpoints, and at the leader itself if that does not accept a forwarded
+/// login. A Quorate follower says so at once. A follower of Go etcd repeats the request until it times out (spec 04 §4.4), so its
+/// silence counts too.
 /// </summary>
 internal static class LearnerPromotion
 {
+    private static readonly TimeSpan s_patience = TimeSpan.FromSeconds(1);
+
     public static async Task<MemberPromoteResponse> RequestAsync(EtcdClient client, ulong id, CancellationToken cancellation)
     {
-        await using var members = new DirectMemberCalls(client.Connection) { LogsIn = true };
-        string? leader = await FindLeaderIfNeededAsync(client, members, cancellation).ConfigureAwait(false);
-        return await (leader is null ? client.CallAsync(Promote, isRead: false, cancellation)
-            : members.CallAsync(leader, Promote, cancellation)).ConfigureAwait(false);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        Task<MemberPromoteResponse> forwarded = client.CallAsync(Promote, isRead: false, ending.Token);
+        try
+        {
+            await ((Task)forwarded).WaitAsync(s_patience, client.Options.NetworkTime, cancellation)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            bool mayHaveLogin = client.Connection.Token is { Length: > 0 } || client.Options.Tls is not null;
+            if (!mayHaveLogin || IsSettled(forwarded))
+            {
+                return await forwarded.ConfigureAwait(false);
+            }
+
+            await using var members = new DirectMemberCalls(client.Connection);
+            if (await FindLeaderAsync(client, members, cancellation).ConfigureAwait(false) is not { } leader
+                || IsSettled(forwarded))
+            {
+                return await forwarded.ConfigureAwait(false);
+            }
+
+            try
+            {
+                return await members.CallAsync(leader, Promote, cancellation).ConfigureAwait(false);
+            }
+            catch (EtcdException error) when (error.Kind == EtcdErrorKind.MemberNotLearner)
+            {
+                // The forwarded request may merely have been slow, and have promoted the learner meanwhile.
+                await ((Task)forwarded).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                if (!forwarded.IsCompletedSuccessfully)
+                {
+                    throw;
+                }
+
+                return await forwarded.ConfigureAwait(false);
+            }
+        }
+        finally
+        {
+            await ending.CancelAsync().ConfigureAwait(false);
+            await ((Task)forwarded).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
 
         AsyncUnaryCall<MemberPromoteResponse> Promote(CallInvoker calls, CallOptions options) =>
             new Cluster.ClusterClient(calls).MemberPromoteAsync(new MemberPromoteRequest { ID = id }, options);
     }
 
-    /// <summary>Returns a URL at which the leader responds; null to call the client's endpoints as usual.</summary>
-    private static async Task<string?> FindLeaderIfNeededAsync(EtcdClient client, DirectMemberCalls members,
+    /// <summary>Whether a request has an outcome that a call to the leader would not change.</summary>
+    private static bool IsSettled(Task request) =>
+        request.IsCompleted && request.Exception?.InnerException is not EtcdException { Kind: EtcdErrorKind.NotLeader };
+
+    /// <summary>Returns a URL at which the leader responds; null if there is none.</summary>
+    /// <remarks>
+    /// Anybody may listen at an advertised URL, so no password goes there. Nor does the token if several members advertise the
+    /// URL, as they do with etcd's default, localhost.
+    /// </remarks>
+    private static async Task<string?> FindLeaderAsync(EtcdClient client, DirectMemberCalls members,
         CancellationToken cancellation)
     {
+        ulong leader;
         MemberListResponse list;
         try
         {
-            if (!await MayNeedLoginAsync(client, cancellation).ConfigureAwait(false))
-            {
-                return null;
-            }
-
+            leader = (await client.CallAsync(ReadStatus, isRead: true, cancellation).ConfigureAwait(false)).Leader;
             list = await ClusterObserver.ListMembersAsync(client.Connection, cancellation).ConfigureAwait(false);
         }
-        catch (EtcdException error) when (!error.IsTransient)
+        catch (EtcdException)
         {
-            // The endpoint is a proxy, or refuses the caller. The promotion then gets its own answer.
+            // The endpoint is a proxy, refuses the caller or is down. The forwarded request reports that.
             return null;
         }
 
-        // A firewall may hide the advertised URLs, so ask the client's own endpoints too, and do not wait for a whole timeout.
+        // A firewall may hide the advertised URLs, so ask the client's own endpoints too.
+        ILookup<bool, string> advertised = list.Members
+            .SelectMany(member => member.ClientURLs, (member, url) => (IsLeader: member.ID == leader, Url: url))
+            .ToLookup(each => each.IsLeader, each => each.Url);
         using var search = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        search.CancelAfter(members.Timeout / 2);
-        string?[] found = await Task.WhenAll(list.Members.Where(member => !member.IsLearner)
-            .SelectMany(member => member.ClientURLs).Union(client.Options.Endpoints).Select(AskAsync)).ConfigureAwait(false);
+        string?[] found = await Task.WhenAll(advertised[true].Except(advertised[false]).Union(client.Options.Endpoints)
+            .Select(AskAsync)).ConfigureAwait(false);
         cancellation.ThrowIfCancellationRequested();
         return found.FirstOrDefault(url => url is not null);
 
@@ -54,10 +99,8 @@ internal static class LearnerPromotion
         {
             try
             {
-                StatusResponse status = await members.CallAsync(url, (calls, options) =>
-                    new Maintenance.MaintenanceClient(calls).StatusAsync(new StatusRequest(), options), search.Token)
-                    .ConfigureAwait(false);
-                if (status.Header?.ClusterId != list.Header.ClusterId || status.Leader != status.Header.MemberId)
+                StatusResponse status = await members.CallAsync(url, ReadStatus, search.Token).ConfigureAwait(false);
+                if (status.Header?.ClusterId != list.Header.ClusterId || status.Header.MemberId != leader)
                 {
                     return null;
                 }
@@ -72,17 +115,6 @@ internal static class LearnerPromotion
         }
     }
 
-    private static async Task<bool> MayNeedLoginAsync(EtcdClient client, CancellationToken cancellation)
-    {
-        try
-        {
-            return (await client.CallAsync((calls, options) => new Auth.AuthClient(calls)
-                .AuthStatusAsync(new AuthStatusRequest(), options), isRead: true, cancellation).ConfigureAwait(false)).Enabled;
-        }
-        catch (EtcdException error) when (error.Code == StatusCode.Unimplemented)
-        {
-            // etcd 3.4 does not tell, but a login needs a token or a certificate.
-            return client.Connection.Token is { Length: > 0 } || client.Options.Tls is not null;
-        }
-    }
+    private static AsyncUnaryCall<StatusResponse> ReadStatus(CallInvoker calls, CallOptions options) =>
+        new Maintenance.MaintenanceClient(calls).StatusAsync(new StatusRequest(), options);
 }
