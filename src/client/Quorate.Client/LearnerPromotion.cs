@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Client.Connections;
 using Quorate.Client.Members;
 using Quorate.Protocol;
 
@@ -6,8 +7,8 @@ namespace Quorate.Client;
 
 /// <summary>
 /// Requests the promotion of a learner at the client's endpoints, and at the leader itself if that does not accept a forwarded
-/// login. A Quorate follower says so at once. A follower of Go etcd repeats the request until it times out (spec 04 §4.4), so its
-/// silence counts too.
+/// login. A Quorate follower says so at once. A follower of Go etcd repeats the request until it times out (spec 04 §4.4), so
+/// its silence counts too.
 /// </summary>
 internal static class LearnerPromotion
 {
@@ -21,7 +22,7 @@ internal static class LearnerPromotion
         {
             await ((Task)forwarded).WaitAsync(s_patience, client.Options.NetworkTime, cancellation)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            bool mayHaveLogin = client.Connection.Token is { Length: > 0 } || client.Options.Tls is not null;
+            bool mayHaveLogin = client.Options is not { User: null, Token: null, Tls: null };
             if (!mayHaveLogin || IsSettled(forwarded))
             {
                 return await forwarded.ConfigureAwait(false);
@@ -34,21 +35,8 @@ internal static class LearnerPromotion
                 return await forwarded.ConfigureAwait(false);
             }
 
-            try
-            {
-                return await members.CallAsync(leader, Promote, cancellation).ConfigureAwait(false);
-            }
-            catch (EtcdException error) when (error.Kind == EtcdErrorKind.MemberNotLearner)
-            {
-                // The forwarded request may merely have been slow, and have promoted the learner meanwhile.
-                await ((Task)forwarded).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                if (!forwarded.IsCompletedSuccessfully)
-                {
-                    throw;
-                }
-
-                return await forwarded.ConfigureAwait(false);
-            }
+            Task<MemberPromoteResponse> direct = members.CallAsync(leader, Promote, ending.Token);
+            return await ChooseAsync(forwarded, direct).ConfigureAwait(false);
         }
         finally
         {
@@ -58,6 +46,23 @@ internal static class LearnerPromotion
 
         AsyncUnaryCall<MemberPromoteResponse> Promote(CallInvoker calls, CallOptions options) =>
             new Cluster.ClusterClient(calls).MemberPromoteAsync(new MemberPromoteRequest { ID = id }, options);
+    }
+
+    /// <summary>
+    /// Returns the leader's answer, unless the forwarded request was merely slow, and has promoted the learner. The leader then
+    /// refuses or drops the second one.
+    /// </summary>
+    private static async Task<MemberPromoteResponse> ChooseAsync(Task<MemberPromoteResponse> forwarded,
+        Task<MemberPromoteResponse> direct)
+    {
+        DuplexCalls.Abandon(direct);
+        await Task.WhenAny(forwarded, direct).ConfigureAwait(false);
+        if (direct.Exception?.InnerException is EtcdException { Kind: EtcdErrorKind.MemberNotLearner })
+        {
+            await ((Task)forwarded).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return await (forwarded.IsCompletedSuccessfully ? forwarded : direct).ConfigureAwait(false);
     }
 
     /// <summary>Whether a request has an outcome that a call to the leader would not change.</summary>

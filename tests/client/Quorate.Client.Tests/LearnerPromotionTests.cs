@@ -28,6 +28,25 @@ public sealed class LearnerPromotionTests
         Assert.Equal(1, atLeader.Promotions);
     }
 
+    [Fact]
+    public async Task A_slow_promotion_succeeds_although_the_leader_drops_the_second_request()
+    {
+        var repeated = new TaskCompletionSource();
+        var atLeader = new Members(call =>
+        {
+            repeated.SetResult();
+            return Task.Delay(Timeout.Infinite, call.CancellationToken);
+        });
+        await using FakeServer leader = await FakeServer.StartAsync(atLeader, new Statuses(id: 1));
+        var atFollower = new Members(_ => repeated.Task) { List = [new() { ID = 1, ClientURLs = { leader.Endpoint } }] };
+        await using FakeServer follower = await FakeServer.StartAsync(atFollower, new Statuses(id: 2), new Logins());
+        await using EtcdClient client = Connect(follower);
+
+        await client.PromoteMemberAsync(3);
+
+        Assert.Equal((1, 1), (atFollower.Promotions, atLeader.Promotions));
+    }
+
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
