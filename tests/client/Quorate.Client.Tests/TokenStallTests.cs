@@ -49,10 +49,13 @@ public sealed class TokenStallTests : IAsyncLifetime
         Assert.Equal(2, _logins.Count);
     }
 
-    [Fact]
-    public async Task A_request_that_is_merely_slow_causes_no_login()
+    /// <param name="answers">Whether the member answers all probes, or none, as while it defragments.</param>
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task A_request_that_is_merely_slow_causes_no_login(bool answers)
     {
-        _keys.AnswersProbes = true;
+        _keys.AnswersProbes = answers;
         _ = _client.GetAsync("k");
 
         // A second probe shows that the first check has ended.
@@ -84,7 +87,8 @@ public sealed class TokenStallTests : IAsyncLifetime
     {
         private int _probes;
 
-        public bool AnswersProbes { get; set; }
+        /// <summary>Null to answer all but those with the first token.</summary>
+        public bool? AnswersProbes { get; set; }
 
         public int Probes => Volatile.Read(ref _probes);
 
@@ -97,8 +101,9 @@ public sealed class TokenStallTests : IAsyncLifetime
         /// <summary>Reports the deadline at once, so that the test need not wait for it.</summary>
         public override Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
         {
-            Interlocked.Increment(ref _probes);
-            return AnswersProbes ? Task.FromResult(new TxnResponse())
+            bool hasFirstToken = context.RequestHeaders.GetValue("token") == FirstToken;
+            Interlocked.Add(ref _probes, hasFirstToken ? 1 : 0);
+            return (AnswersProbes ?? !hasFirstToken) ? Task.FromResult(new TxnResponse())
                 : Task.FromException<TxnResponse>(new RpcException(new Status(StatusCode.DeadlineExceeded, "")));
         }
     }

@@ -11,7 +11,8 @@ namespace Quorate.Client.Connections;
 /// <remarks>
 /// A login costs the member a bcrypt, so a late response is not enough evidence: all clients of a slow cluster would log in at
 /// once. The check sends an empty transaction with the token, which a member answers without its log or a quorum, and needs no
-/// permission. The token is discarded only if that gets no answer either, from a member that passes its health check.
+/// permission. The token is discarded only if that gets no answer either, from a member that passes its health check, and that
+/// answers the same transaction without a token. A member that defragments answers neither.
 /// </remarks>
 internal sealed class TokenStallCheck(ClusterConnection cluster, CancellationToken closing)
 {
@@ -96,22 +97,28 @@ internal sealed class TokenStallCheck(ClusterConnection cluster, CancellationTok
     private async Task<bool> StallsAsync(Endpoint endpoint, string token)
     {
         MemberConnection connection = endpoint.Connection;
-        try
-        {
-            CallOptions options = ClusterConnection.ToOptions(token, cluster.Options.UtcNow + endpoint.Limit(1), closing);
-            await new KV.KVClient(connection.Calls).TxnAsync(new TxnRequest(), options).ConfigureAwait(false);
-            return false;
-        }
-        catch (RpcException error) when (error.StatusCode == StatusCode.DeadlineExceeded
-            || ClusterConnection.IsStale(error.Status.Detail))
-        {
-            // If the member notices the deadline first, it calls the token invalid.
-            await endpoint.CheckAsync().ConfigureAwait(false);
-            return !connection.IsRetired && !endpoint.LacksLeader;
-        }
-        catch (RpcException)
+        if (await Task.WhenAll(IsAnsweredAsync(token), IsAnsweredAsync(null)).ConfigureAwait(false) is not [false, true])
         {
             return false;
+        }
+
+        await endpoint.CheckAsync().ConfigureAwait(false);
+        return !connection.IsRetired && !endpoint.LacksLeader;
+
+        async Task<bool> IsAnsweredAsync(string? sent)
+        {
+            try
+            {
+                CallOptions options = ClusterConnection.ToOptions(sent, cluster.Options.UtcNow + endpoint.Limit(1), closing);
+                await new KV.KVClient(connection.Calls).TxnAsync(new TxnRequest(), options).ConfigureAwait(false);
+                return true;
+            }
+            catch (RpcException error)
+            {
+                // If the member notices the deadline first, it calls the token invalid.
+                return error.StatusCode != StatusCode.DeadlineExceeded
+                    && (sent is null || !ClusterConnection.IsStale(error.Status.Detail));
+            }
         }
     }
 }
