@@ -102,13 +102,21 @@ internal sealed class ReversePlanner(LivePrefixClient live, PlanKind kind, TimeS
         IEnumerable<EtcdBytes> names = steps.Select(step => (EtcdBytes)step.Key.Memory);
         var range = KeyRange.Between(names.Min(), (byte[])[.. names.Max().Memory.Span, 0]);
         long head = (await live.ReadHeadAsync(cancellation).ConfigureAwait(false)).Revision;
-        await foreach (Event change in LiveChangeReader.ReadAsync(live, start + 1, head, cancellation, range)
-            .ConfigureAwait(false))
+        try
         {
-            if (unwritten.Remove(change.Kv.Key) && unwritten.Count == 0)
+            await foreach (Event change in LiveChangeReader.ReadAsync(live, start + 1, head, cancellation, range)
+                .ConfigureAwait(false))
             {
-                break;
+                if (unwritten.Remove(change.Kv.Key) && unwritten.Count == 0)
+                {
+                    break;
+                }
             }
+        }
+        catch (EtcdCompactedException) when (kind == PlanKind.Undo)
+        {
+            // Only an undo from a backup goes back without the cluster's history. A missing key then proves nothing.
+            return [];
         }
 
         return unwritten.Values;
