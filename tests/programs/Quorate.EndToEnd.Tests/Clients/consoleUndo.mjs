@@ -54,11 +54,10 @@ export async function undo() {
   assert.deepEqual(await stored('/shop'), [good[0], '/shop/later=5', good[2], '/shop/raced=theirs', ...good.slice(4)]);
 
   await link(page, 'Undo this undo').click();
-  await page.getByText('Keys: 0 to create, 0 to update, 202 to delete, 1 to skip.').waitFor();
+  await page.getByText('Keys: 0 to create, 0 to update, 202 to delete, 0 to skip.').waitFor();
   await button(page, 'Undo').click();
   await button(page.getByRole('dialog'), 'Undo').click();
-  await page.getByText('Done, except for these keys:').waitFor();
-  assert.match(await page.locator('.events').textContent(), /^skip\/shop\/racedit was changed later/);
+  await page.getByText('Done.', { exact: true }).waitFor();
   assert.deepEqual(await stored('/shop'), ['/shop/later=5', '/shop/raced=theirs']);
 }
 
