@@ -7,6 +7,7 @@ import { durationField } from './form.js';
 import { isReadOnly } from './mode.js';
 import { confirm, notify, whileUnfinished } from './notice.js';
 import { glance } from './previews.js';
+import { mayChange } from './rights.js';
 import { link } from './route.js';
 
 /**
@@ -62,6 +63,7 @@ export function planView({ steps, notes, obstacles }, job, signal) {
       job.onWriting?.(false);
     }
   };
+  const forbidden = writes.find((step) => !mayChange({ key: fromBase64(step.key) }));
   const state = h(
     'div',
     { role: 'status' },
@@ -69,7 +71,8 @@ export function planView({ steps, notes, obstacles }, job, signal) {
     h('p', {}, steps.length ? counts : job.whenEmpty),
     notes.map((text) => h('p', {}, text)),
     obstacles.map((text) => h('p', { class: 'lines' }, text)),
-    writes.length > 0 && !obstacles.length && !isReadOnly && h('p', {}, h('button', { class: 'danger', onclick }, job.action)),
+    forbidden && !isReadOnly && h('p', {}, 'You may not change ', h('bdi', {}, show(fromBase64(forbidden.key))), '.'),
+    writes.length > 0 && !obstacles.length && !forbidden && h('p', {}, h('button', { class: 'danger', onclick }, job.action)),
   );
   const list = h('div');
   drawSteps(list, steps, signal);

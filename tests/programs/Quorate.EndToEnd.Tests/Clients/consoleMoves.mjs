@@ -244,12 +244,14 @@ export const importFile = () =>
         assert.deepEqual(await stored('/w/in/'), { extra: 'e', later: 'theirs', markup: 'old', raced: 'theirs', same: '1' });
 
         await call('/v3/kv/deleterange', keysOf('/w/out/'));
+        await call('/v3/auth/role/grant', { name: 'ann', perm: { permType: 'READ', ...keysOf('/shown/') } });
         await visit(page, 'import');
         const text = readFileSync(file, 'utf8');
         const outcomes = [
             ['line 1: the file is empty', ''],
             ['ends too early', text.slice(0, -5)],
             ['permission denied', text.replaceAll('/w/out/', '/w').replace(/.*keyBase64.*/, '')],
+            ['You may not change /shown/key.', JSON.stringify({ kvs: [{ key: base64('/shown/key'), value: base64('1') }] })],
             ['is too large for a transaction', text.replace('"file"', `"${'x'.repeat(1_700_000)}"`)],
             ['This console imports at most', ' '.repeat(17e6)],
             ['Keys: 4 to create', Buffer.from(`\ufeff${text.replaceAll('\n', '\r\n')}`, 'utf16le')],
@@ -260,6 +262,8 @@ export const importFile = () =>
             await page.getByText(expected).waitFor();
             assert.equal(await button(page, 'Import').count(), index === outcomes.length - 1 ? 1 : 0);
         }
+
+        await call('/v3/auth/role/revoke', { role: 'ann', ...keysOf('/shown/') });
     });
 
 /** The plan for a folder of any size shows its first keys. */
