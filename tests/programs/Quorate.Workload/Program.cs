@@ -18,7 +18,7 @@ if (args is ["quorate" or "dotnet-etcd", _, _])
 if (args is ["cache", string connection])
 {
     await using var cached = new EtcdClient(connection);
-    await using EtcdCache cache = await cached.OpenCacheAsync(KeyRange.Prefix("/keys/"));
+    await using EtcdCache cache = await OpenCacheAsync(cached);
     await foreach (CacheView view in cache.ViewsAsync())
     {
         Console.WriteLine($"cached [{string.Join(' ', view.Pairs.Select(pair => pair.KeyText))}]");
@@ -35,6 +35,22 @@ var connected = new TaskCompletionSource();
 Task writer = WriteAsync();
 await await Task.WhenAny(writer, connected.Task);
 await await Task.WhenAny(writer, WatchAsync(), HoldAsync());
+
+// The first call can time out on a busy machine, while .NET still compiles the code that connects.
+static async Task<EtcdCache> OpenCacheAsync(EtcdClient client)
+{
+    for (int attempt = 1; ; attempt++)
+    {
+        try
+        {
+            return await client.OpenCacheAsync(KeyRange.Prefix("/keys/"));
+        }
+        catch (EtcdException error) when (attempt < 12)
+        {
+            await Console.Error.WriteLineAsync(error.Message);
+        }
+    }
+}
 
 async Task WriteAsync()
 {
