@@ -154,26 +154,26 @@ export async function moveLargeFolder() {
 
 /** Going back leaves the keys of others alone, half of a rename is called that, and a repeated copy counts only its writes. */
 export async function goBack() {
-    await putAll({ ...numbered('/w/old/', 70, 'v'), '/w/half/one/a': '1', '/w/half/one/b': '2' });
-    const page = await openAs('ann', 'keys?prefix=/w/old/');
+    await putAll({ ...numbered('/w/former/', 70, 'v'), '/w/half/one/a': '1', '/w/half/one/b': '2' });
+    const page = await openAs('ann', 'keys?prefix=/w/former/');
     const undo = async () => {
         await button(page, 'Undo').click();
         await button(page.getByRole('dialog'), 'Undo').click();
         await page.getByText(/^Done/).waitFor();
     };
-    await plan(page, 'Rename…', '/w/new/');
+    await plan(page, 'Rename…', '/w/latter/');
     await redrawn(page, () => button(page.getByRole('dialog'), 'Rename').click());
     const back = page.getByRole('link', { name: 'Undo this rename' });
     await back.waitFor();
-    await putAll({ '/w/new/0001': 'theirs', '/w/new/own': 'theirs', '/w/old/0002': 'default' });
+    await putAll({ '/w/latter/0001': 'theirs', '/w/latter/own': 'theirs', '/w/former/0002': 'default' });
     await back.click();
     await notice(page, 'Renamed 70 keys.');
     const counts = 'Keys: 69 to create, 0 to update, 68 to delete, 3 to skip.';
     await page.getByText(counts).waitFor();
     assert.ok(runAsUser(`${await shownCommand(page, '--reverse')} --dry-run`).includes(counts));
     await undo();
-    assert.deepEqual(await stored('/w/old/'), { ...numbered('', 70, 'v'), '0002': 'default' });
-    assert.deepEqual(await stored('/w/new/'), { '0001': 'theirs', '0002': 'v', own: 'theirs' });
+    assert.deepEqual(await stored('/w/former/'), { ...numbered('', 70, 'v'), '0002': 'default' });
+    assert.deepEqual(await stored('/w/latter/'), { '0001': 'theirs', '0002': 'v', own: 'theirs' });
 
     await visit(page, 'keys?prefix=/w/half/one/');
     await page.getByRole('link', { name: 'b', exact: true }).waitFor();
