@@ -93,10 +93,10 @@ internal sealed class WatchReader : IDisposable
     public WatchPurpose? Purpose { get; init; }
 
     /// <summary>
-    /// How often a watch without a <see cref="Purpose"/> requests a progress report by itself; null for never. It then resumes
-    /// at most two intervals in the past, however long it has been idle.
+    /// Returns how long a watch without a <see cref="Purpose"/> waits until it requests the next progress report by itself; null
+    /// for no requests. It then resumes at most two intervals in the past, however long it has been idle.
     /// </summary>
-    public TimeSpan? ProgressInterval { get; init; }
+    public Func<TimeSpan>? ProgressInterval { get; init; }
 
     public StreamGroup Group { get; set; } = StreamGroup.Settled;
 

@@ -17,17 +17,19 @@ internal sealed class IdleWatchProgress : IDisposable
     /// </summary>
     public const long WatchId = 1;
 
-    private readonly PeriodicTimer _timer;
+    private readonly TimeProvider _time;
+    private readonly CancellationTokenSource _disposed = new();
     private volatile bool _isSupported;
     private volatile bool _hasReaderAsked;
     private volatile bool _ownsReports;
     private ResponseHeader? _candidate;
 
+    /// <param name="interval">Returns the time until the next request.</param>
     /// <param name="request">Sends a progress request, if the watch has a stream.</param>
-    public IdleWatchProgress(TimeSpan interval, TimeProvider time, Func<Task> request)
+    public IdleWatchProgress(Func<TimeSpan> interval, TimeProvider time, Func<Task> request)
     {
-        _timer = new PeriodicTimer(interval, time);
-        _ = AskAsync(request);
+        _time = time;
+        _ = AskAsync(interval, request);
     }
 
     /// <summary>The header of the latest report after which the watch can resume; null if there is none on this stream.</summary>
@@ -64,12 +66,18 @@ internal sealed class IdleWatchProgress : IDisposable
         (Reached, _candidate) = (null, null);
     }
 
-    public void Dispose() => _timer.Dispose();
+    public void Dispose() => _disposed.Cancel();
 
-    private async Task AskAsync(Func<Task> request)
+    private async Task AskAsync(Func<TimeSpan> interval, Func<Task> request)
     {
-        while (await _timer.WaitForNextTickAsync().ConfigureAwait(false))
+        while (true)
         {
+            await Task.Delay(interval(), _time, _disposed.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (_disposed.IsCancellationRequested)
+            {
+                return;
+            }
+
             if (_hasReaderAsked)
             {
                 _hasReaderAsked = false;

@@ -13,6 +13,7 @@ namespace Quorate.Http.Callers;
 internal sealed class VerifiedCaller(ITlsConnectionFeature? tls, CallerStanding standing) : ITlsConnectionFeature
 {
     private ImmutableList<(ServerCallContext Call, Task Ended)> _finishing = [];
+    private CancellationTokenSource _expiryNotice = new();
 
     /// <summary>It changes if the CAs do.</summary>
     public CallerStanding Standing { get; set; } = standing;
@@ -22,6 +23,9 @@ internal sealed class VerifiedCaller(ITlsConnectionFeature? tls, CallerStanding 
 
     /// <summary>The running calls that may outlast the certificate.</summary>
     public ImmutableList<(ServerCallContext Call, Task Ended)> Finishing => _finishing.RemoveAll(each => each.Ended.IsCompleted);
+
+    /// <summary>Cancelled and replaced shortly before each expiry that ends the calls unless the caller has renewed.</summary>
+    public CancellationToken ExpiryNotice => Volatile.Read(ref _expiryNotice).Token;
 
     public X509Certificate2? ClientCertificate
     {
@@ -34,6 +38,8 @@ internal sealed class VerifiedCaller(ITlsConnectionFeature? tls, CallerStanding 
 
     public Task<X509Certificate2?> GetClientCertificateAsync(CancellationToken cancellationToken) =>
         Task.FromResult(ClientCertificate);
+
+    public Task GiveExpiryNoticeAsync() => Interlocked.Exchange(ref _expiryNotice, new()).CancelAsync();
 
     /// <summary>Lets a call finish even if the certificate expires meanwhile. The call must be authorised, and finite.</summary>
     public void LetFinish(ServerCallContext call, Task ended) =>

@@ -76,9 +76,7 @@ internal sealed class CertifiedConnection(ConnectionContext connection, TlsHands
     /// <summary>Returns true at the last expiry, or false as soon as the connection ends or loses its CA.</summary>
     private async Task<bool> OutlastsCertificateAsync(Func<DateTime> renewedUntil)
     {
-        // A caller that has not renewed yet comes back with the same certificate. The notice takes at most a quarter of the time
-        // that is left, so it gets further chances to move, but only a few.
-        if (!await LastsUntilEndAsync(less: Until(_end, atMost: 4 * s_drainTime) / 4).ConfigureAwait(false))
+        if (!await LastsUntilNoticeAsync().ConfigureAwait(false))
         {
             return false;
         }
@@ -107,9 +105,25 @@ internal sealed class CertifiedConnection(ConnectionContext connection, TlsHands
                 // This ends an idle connection in HTTP/1, and lets a running request be the last.
                 RequestClose();
             }
+
+            await LastsUntilNoticeAsync().ConfigureAwait(false);
         }
 
         return false;
+    }
+
+    /// <summary>Waits until shortly before the expiry, and tells the running calls of it.</summary>
+    private async Task<bool> LastsUntilNoticeAsync()
+    {
+        // A caller that has not renewed yet comes back with the same certificate. The notice takes at most a quarter of the time
+        // that is left, so it gets further chances to move, but only a few.
+        if (!await LastsUntilEndAsync(less: Until(_end, atMost: 4 * s_drainTime) / 4).ConfigureAwait(false))
+        {
+            return false;
+        }
+
+        await caller.GiveExpiryNoticeAsync().ConfigureAwait(false);
+        return true;
     }
 
     private async Task<bool> LastsUntilEndAsync(TimeSpan less)

@@ -239,7 +239,8 @@ internal sealed class WatchStream : IDisposable
     /// last call. Does nothing while the last call is still being processed, or while at least twice <c>MaxAnswers</c> responses
     /// without events wait for the client.
     /// </summary>
-    public void NotifyProgress()
+    /// <param name="includesActive">Whether watches that have had events since then get one too.</param>
+    public void NotifyProgress(bool includesActive = false)
     {
         lock (_feed.Lock)
         {
@@ -251,7 +252,7 @@ internal sealed class WatchStream : IDisposable
             _isNotifying = true;
         }
 
-        _feed.Hub.PostAfterChanges(_feed, Notify);
+        _feed.Hub.PostAfterChanges(_feed, revision => Notify(revision, includesActive));
     }
 
     /// <summary>
@@ -391,12 +392,12 @@ internal sealed class WatchStream : IDisposable
         OpenRoom();
     }
 
-    private IEnumerator<int> Notify(long revision)
+    private IEnumerator<int> Notify(long revision, bool includesActive)
     {
         yield return _watchers.Count / 16;
         foreach (Watcher watcher in Watchers.ToArray())
         {
-            if (watcher.NotifiesProgress && !watcher.WasActive && watcher.IsAt(revision))
+            if (watcher.NotifiesProgress && (includesActive || !watcher.WasActive) && watcher.IsAt(revision))
             {
                 Queue.OfferAnswer(new WatchOutput { WatchId = watcher.Id, Revision = revision });
             }

@@ -53,14 +53,14 @@ internal sealed class SharedWatch
     /// stream's account.
     /// </param>
     public SharedWatch(ClientWatchStream first, WatchCreateRequest request, ProxyMetrics metrics, TimeProvider time,
-        Action<SharedWatch> ended)
+        Func<TimeSpan> progressInterval, Action<SharedWatch> ended)
     {
         (_metrics, _time, _ended, _delivered) = (metrics, time, ended, request.StartRevision - 1);
         _memory = new ResponseMemory(first.Account, _ending.Token);
         _reader = new WatchReader(first.Client, request, _memory.Token, first.Headers)
         {
             RunsWithoutLeader = true,
-            ProgressInterval = TimeSpan.FromSeconds(4),
+            ProgressInterval = progressInterval,
         };
     }
 

@@ -8,6 +8,9 @@ namespace Quorate.Proxy.Watching;
 /// <summary>The shared watches, by the client's auth token and by request. It is thread-safe.</summary>
 internal sealed class SharedWatches(ProxyMetrics metrics)
 {
+    private const int ProgressRequestsPerSecond = 50;
+    private const int ShortestProgressSeconds = 4;
+
     private readonly Lock _lock = new();
     private readonly Dictionary<(string Caller, ByteString Request), SharedWatch> _watches = [];
 
@@ -39,7 +42,8 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
             {
                 WatchCreateRequest request = Comparable(wanted);
                 request.StartRevision = watcher.Next;
-                _watches[key] = watch = new SharedWatch(stream, request, metrics, Time, ended => Remove(key, ended));
+                _watches[key] = watch = new SharedWatch(stream, request, metrics, Time, ProgressInterval,
+                    ended => Remove(key, ended));
             }
 
             return watch.TryAdd(watcher) ? watch : null;
@@ -58,6 +62,18 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
         comparable.Fragment = false;
         comparable.ProgressNotify = true;
         return comparable;
+    }
+
+    /// <summary>
+    /// Returns how often each shared watch requests progress, which keeps an idle one from resuming in compacted history after
+    /// its member has failed. Together they stay within a fixed rate, so that idle ranges cost the same however many there are.
+    /// </summary>
+    public TimeSpan ProgressInterval()
+    {
+        lock (_lock)
+        {
+            return TimeSpan.FromSeconds(Math.Max(ShortestProgressSeconds, (double)_watches.Count / ProgressRequestsPerSecond));
+        }
     }
 
     private void Remove((string, ByteString) key, SharedWatch ended)

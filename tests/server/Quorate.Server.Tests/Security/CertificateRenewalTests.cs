@@ -34,6 +34,25 @@ public sealed class CertificateRenewalTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_watch_with_notifications_learns_the_latest_revision_before_the_expiry_ends_it()
+    {
+        await _member.StartAsync();
+        await _member.EnableAuthAsync("ann");
+        IAsyncStreamReader<WatchResponse> watch = await InTimeAsync(async issue =>
+        {
+            IAsyncStreamReader<WatchResponse> responses = await WatchAsync(issue("ann"), "ann", notifies: true);
+            await PutAsync(_member.Root, "ann");
+            await PutAsync(_member.Root, "other");
+            return responses;
+        });
+
+        Assert.True(await watch.MoveNext());
+        long changed = Assert.Single(watch.Current.Events).Kv.ModRevision;
+        Assert.True(await watch.MoveNext());
+        Assert.Equal((0, changed + 1), (watch.Current.Events.Count, watch.Current.Header.Revision));
+    }
+
+    [Fact]
     public async Task A_snapshot_finishes_after_the_expiry_but_the_other_calls_of_its_connection_do_not()
     {
         const int Values = 24;

@@ -54,10 +54,11 @@ internal sealed class ExternalCaMember : IAsyncDisposable
         .RangeAsync(new() { Key = ByteString.CopyFromUtf8(key), Serializable = true }).ResponseAsync;
 
     /// <summary>Returns the responses of a watch that the member has confirmed.</summary>
-    public static async Task<IAsyncStreamReader<WatchResponse>> WatchAsync(GrpcChannel caller, string key)
+    public static async Task<IAsyncStreamReader<WatchResponse>> WatchAsync(GrpcChannel caller, string key, bool notifies = false)
     {
         AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = new Watch.WatchClient(caller).Watch();
-        await call.RequestStream.WriteAsync(new() { CreateRequest = new() { Key = ByteString.CopyFromUtf8(key) } });
+        var request = new WatchCreateRequest { Key = ByteString.CopyFromUtf8(key), ProgressNotify = notifies };
+        await call.RequestStream.WriteAsync(new() { CreateRequest = request });
         Assert.True(await call.ResponseStream.MoveNext() && !call.ResponseStream.Current.Canceled);
         return call.ResponseStream;
     }

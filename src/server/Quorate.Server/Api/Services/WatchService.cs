@@ -54,7 +54,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         try
         {
             requests = ReadRequestsAsync(requestStream, stream, spans, context, ended.Token);
-            progress = NotifyProgressAsync(stream, timer);
+            progress = NotifyProgressAsync(stream, timer, CallMetadata.VerifiedCallerOf(context));
             sending = new WatchSender(services, stream, writer, context).RunAsync(ended.Token);
 
             // If the requests end without an error, the client has only closed its sending side. The stream then stays open, and
@@ -188,11 +188,22 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         span?.Dispose();
     }
 
-    private static async Task NotifyProgressAsync(WatchStream stream, PeriodicTimer timer)
+    /// <summary>
+    /// Sends the periodic notifications, and one before the caller's certificate expires. An idle watch that the expiry ends then
+    /// resumes at a recent revision, instead of one that may be compacted.
+    /// </summary>
+    private static async Task NotifyProgressAsync(WatchStream stream, PeriodicTimer timer, VerifiedCaller? caller)
     {
-        while (await timer.WaitForNextTickAsync().ConfigureAwait(false))
+        while (true)
         {
-            stream.NotifyProgress();
+            Task<bool> tick = timer.WaitForNextTickAsync(caller?.ExpiryNotice ?? default).AsTask();
+            await ((Task)tick).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (!tick.IsCanceled && !await tick.ConfigureAwait(false))
+            {
+                return;
+            }
+
+            stream.NotifyProgress(includesActive: tick.IsCanceled);
         }
     }
 }
