@@ -9,6 +9,13 @@ internal static class SystemLibraries
     private static readonly string[] s_openSsl = ["libssl.so.3", "libssl.so.4", "libssl.so.1.1"];
 
     /// <summary>
+    /// Where distributions keep the usual one. Finding it there saves loading it, which takes an eighth of the CPU time of a
+    /// short command without TLS.
+    /// </summary>
+    private static readonly string[] s_usualFiles =
+        ["/usr/lib/x86_64-linux-gnu/libssl.so.3", "/usr/lib/aarch64-linux-gnu/libssl.so.3", "/usr/lib64/libssl.so.3"];
+
+    /// <summary>
     /// Checks for OpenSSL on Linux, unless the user has chosen a version of it in the environment. Without OpenSSL, .NET ends the
     /// process with a stack trace as soon as it computes a hash. This prints one line to standard error instead, which names the
     /// missing package.
@@ -18,6 +25,7 @@ internal static class SystemLibraries
     {
         string? chosen = Environment.GetEnvironmentVariable("DOTNET_OPENSSL_VERSION_OVERRIDE");
         if (!OperatingSystem.IsLinux() || !string.IsNullOrEmpty(chosen)
+            || s_usualFiles.Any(path => new FileInfo(path) is { Exists: true, Length: > 0 })
             || s_openSsl.Any(name => NativeLibrary.TryLoad(name, out _)))
         {
             return true;
