@@ -30,7 +30,7 @@ while read -r released commit; do
     fail "$version is not above $released, which is released"
   fi
 done < <(
-  .ci/versions
+  .ci/setup/versions
   for tag in $(git tag --merged HEAD --list 'v[0-9]*'); do echo "${tag#v} $(git rev-parse "$tag^{commit}")"; done
 )
 [ -z "$(git status --porcelain)" ] || echo "release.sh: this has changes that are not in commit ${head:0:10}" >&2

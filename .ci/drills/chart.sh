@@ -8,7 +8,7 @@ prepare() {
   .ci/tools coredns
   cp "$kubernetes/kube-proxy" "$share"
   build_image VERSION "$QUORATE_BIN"
-  previous=$(.ci/previous "$QUORATE_PREVIOUS")
+  previous=$(.ci/setup/previous "$QUORATE_PREVIOUS")
   build_image PREVIOUS "$previous"
 }
 

@@ -11,7 +11,7 @@ declare -gA pids
 
 prepare_node() {
   [ -n "${QUORATE_KUBERNETES:-}" ] || .ci/tools kubernetes
-  .ci/install jq
+  .ci/setup/install jq
   cp "$kubernetes/kubelet" .ci/drills/node/* "$share"
   # The image that holds a pod's namespaces.
   mkdir "$work/pause"

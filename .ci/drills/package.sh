@@ -12,8 +12,8 @@ build_package() { # build_package NAME EXECUTABLES: with the scripts of the sour
 version_of() { "$work/$1/etcd" --version | sed -n 's/^Quorate Version: //p'; }
 prepare() {
   local previous
-  .ci/install binutils jq
-  previous=$(.ci/previous "$QUORATE_PREVIOUS")
+  .ci/setup/install binutils jq
+  previous=$(.ci/setup/previous "$QUORATE_PREVIOUS")
   mkdir "$work"/{previous,current}
   git archive "$("$previous/etcd" --version | sed -n 's/^Git SHA: //p')" | tar -x -C "$work/previous"
   cp -r ./*.md NOTICE docs deploy "$work/current"

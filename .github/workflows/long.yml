@@ -61,7 +61,7 @@ jobs:
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - uses: actions/checkout@v5
         with:
-          # .ci/previous builds the previous release.
+          # .ci/setup/previous builds the previous release.
           fetch-depth: 0
       - uses: actions/setup-dotnet@v5
         with:

@@ -8,7 +8,7 @@ namespace Quorate.EndToEnd.Tests.CommandLines;
 
 /// <summary>
 /// Runs the commands in docs/operations against a cluster that has the problem that their section describes. The tests change
-/// only addresses and paths. The commands for the Debian package are tested by .ci/installed instead.
+/// only addresses and paths. The commands for the Debian package are tested by .ci/packaging/installed instead.
 /// </summary>
 public sealed partial class OperatingPageTests : IDisposable
 {

@@ -3,7 +3,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Secrets;
 
-/// <summary>Runs a secure cluster and etcdctl with the versions of OpenSSL that .ci/openssl fetches.</summary>
+/// <summary>Runs a secure cluster and etcdctl with the versions of OpenSSL that .ci/setup/openssl fetches.</summary>
 [Interop]
 public sealed class OpenSslTests : IAsyncDisposable
 {

@@ -1,4 +1,4 @@
-// Checks what docs/dotnet/aspire.md promises. .ci/aspire builds and runs it.
+// Checks what docs/dotnet/aspire.md promises. .ci/packaging/aspire builds and runs it.
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Quorate.Client;
