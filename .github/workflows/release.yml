@@ -37,12 +37,12 @@ jobs:
           apt-get install -y --no-install-recommends binutils ca-certificates curl gcc gcc-aarch64-linux-gnu git libc6-dev \
             libc6-dev-arm64-cross libicu72 openssl procps python3 zip zlib1g-dev
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # release.sh compares its version with the tags.
           fetch-depth: 0
       - id: sdk
-        uses: actions/setup-dotnet@v5
+        uses: actions/setup-dotnet@v6
         with:
           dotnet-version: 11.0.x
       - run: git checkout --detach "refs/tags/$TAG"
@@ -51,7 +51,7 @@ jobs:
         run: |
           tar -xzf "artifacts/release/quorate-${TAG#v}-linux-x64.tar.gz" -C artifacts
           .ci/smoke "artifacts/quorate-${TAG#v}-linux-x64"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: release
           path: artifacts/release
@@ -75,23 +75,23 @@ jobs:
           apt-get install -y --no-install-recommends bzip2 ca-certificates curl gcc git iproute2 libc6-dev libicu72 openssl procps \
             python3 zlib1g-dev
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           # The scripts build the previous release.
           fetch-depth: 0
-      - uses: actions/setup-dotnet@v5
+      - uses: actions/setup-dotnet@v6
         with:
           dotnet-version: 11.0.x
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26.15.1
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
         with:
           micromamba-version: 2.9.0-0
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
       - run: git checkout --detach "refs/tags/$TAG"
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           name: release
           path: artifacts/release
@@ -112,7 +112,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           name: release
       - name: Adapt the files to GitHub, which has no folders in a release and replaces "~" in names
