@@ -46,6 +46,7 @@ stage_lint() {
   check actionlint actionlint
   check "planted bugs still apply" tests/plant-bugs --check
   check "the logic of .ci/run" .ci/test-run
+  check "the refusal of an old runtime" .ci/packaging/test-runtime
   check "types, rules and format of the console" npm run --silent --prefix src/programs/console check
   check "rules of the JavaScript in tests" npm run --silent --prefix src/programs/console check-tests
   # The build runs the style rules and the analyzers of `dotnet format`, and a test checks the order of the imports.

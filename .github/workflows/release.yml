@@ -45,8 +45,13 @@ jobs:
         uses: actions/setup-dotnet@v6
         with:
           dotnet-version: 11.0.x
+      # An older tag must meet today's demand on the runtime too.
+      - run: cp .ci/packaging/runtime "$RUNNER_TEMP"
       - run: git checkout --detach "refs/tags/$TAG"
       - run: ./release.sh "${TAG#v}"
+      - name: Refuse a vulnerable runtime, and test our uses of its private members
+        run: |
+          "$RUNNER_TEMP/runtime" "artifacts/release/quorate-${TAG#v}.cdx.json"
       - name: Test the executables that are published
         run: |
           tar -xzf "artifacts/release/quorate-${TAG#v}-linux-x64.tar.gz" -C artifacts

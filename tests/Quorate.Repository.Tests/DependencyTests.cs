@@ -5,7 +5,10 @@ namespace Quorate.Repository.Tests;
 /// <summary>Guards against relying on what other libraries may change without notice: messages and private members.</summary>
 public sealed partial class DependencyTests
 {
-    /// <summary>Each file that uses private members, their number, and the test that fails if one of them is gone.</summary>
+    /// <summary>
+    /// Each file that uses private members, their number, and the test that fails if one of them is gone.
+    /// .ci/packaging/runtime reads these rows, and runs the tests before a release.
+    /// </summary>
     private static readonly (string File, int Uses, string Test)[] s_privateMembers =
     [
         ("CertificateContexts.cs", 1, "A_certificate_off_the_local_path_is_sent"),
