@@ -73,18 +73,24 @@ public sealed class LimitServiceTests : IAsyncLifetime
 
     /// <summary>Values that were written before the byte limit was set count towards it too.</summary>
     [Fact]
-    public void Overwritten_values_count_towards_the_byte_limit_of_a_key_prefix_until_they_are_compacted()
+    public async Task Overwritten_values_count_towards_the_byte_limit_of_a_key_prefix_until_they_are_compacted()
     {
         var put = new PutRequest { Key = Bytes("/a/k"), Value = Bytes(new string('v', 932)) };
         _server.Keys.Put(put);
         long revision = _server.Keys.Put(put).Header.Revision;
         _auth.RoleAdd(new AuthRoleAddRequest { Name = "quorate-limit:bytes=2500:/a/" });
+        await MeasuredAsync(2000);
         Assert.Equal((8, "etcdserver: limit exceeded: prefix \"/a/\" is limited to 2500 bytes and has 2000, of which 1000 are "
             + "history; overwritten and deleted values count until etcdctl compact or --auto-compaction-retention frees them"),
             Failure(() => _server.Keys.Put(put)));
         Assert.Contains(_server.Member.Verdict.Concerns, each => each.Kind == ConcernKind.LimitReached);
         _server.Keys.Compact(new CompactionRequest { Revision = revision });
+        await MeasuredAsync(1000);
         _server.Keys.Put(put);
+
+        // A write waits only a second for the scan of its prefix, and on a busy machine the scan may get its turn later.
+        Task MeasuredAsync(long bytes) =>
+            Eventually.HoldsAsync(() => _limits.LimitList(new LimitRequest()).Limits.Single().Used == bytes);
     }
 
     [Fact]

@@ -52,6 +52,21 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
+    public void A_write_waits_for_the_scan_of_its_prefix_after_a_new_limit_and_after_a_compaction()
+    {
+        Assert.True(Passes(Put("/a/k")) && Passes(Put("/a/k")) && Passes(Role("bytes=1500:/a/")));
+        Assert.Contains("has 2000,", Refusal());
+
+        var compaction = new CompactionRequest { Revision = _machine.Running.Keyspace.Revision };
+        Assert.True(Passes(new InternalRaftRequest { Compaction = compaction }));
+        Assert.Contains("has 1000,", Refusal());
+
+        // Virtual time stands still meanwhile, so the write does not give up on the scan.
+        string Refusal() => Assert.Throws<EtcdException>(() =>
+            Begin(Put("/a/k")).WaitAsync(TimeSpan.FromMinutes(1)).GetAwaiter().GetResult()).Message;
+    }
+
+    [Fact]
     public void A_refusal_says_how_many_bytes_are_history()
     {
         Set("bytes=3100:/a/");
