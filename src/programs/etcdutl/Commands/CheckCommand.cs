@@ -57,7 +57,7 @@ internal static class CheckCommand
         string[] obstacles = [.. TargetVersionCheck.FindObstacles(report, current, target)];
         Console.Out.WriteLine(report switch
         {
-            { Decision: StartKind.RefuseV2Keys } =>
+            { BrokenRule: StartRefusal.V2Keys } =>
                 $"Quorate refuses it, because it has data of the v2 API: {V2DataDetector.Remedy}.",
             { Refusal: { } refusal } => $"Quorate refuses it: {refusal.Explanation}.",
             _ => $"Quorate starts on it, with --compat-version {current.ToString(2)} or later, and sees these members.",
@@ -67,7 +67,7 @@ internal static class CheckCommand
             Console.Out.WriteLine($"etcd {target.ToString(2)} starts on it, and sees these members.");
 
             // A flag of the member overrides the refusal of v2 data.
-            return report.Refusal is null || report.Decision == StartKind.RefuseV2Keys ? ExitCodes.Success : ExitCodes.Error;
+            return report.Refusal is null || report.BrokenRule == StartRefusal.V2Keys ? ExitCodes.Success : ExitCodes.Error;
         }
 
         Console.Out.WriteLine($"etcd {target.ToString(2)} must not be started on it:");

@@ -25,7 +25,7 @@ internal static class RecoveryFindings
                 yield return $"    Its database is lost ({loss}). Its log begins with the cluster's first write, so a new "
                     + "cluster can rebuild the database from it.";
             }
-            else if (report.Facts.IsFenced)
+            else if (report.IsFenced)
             {
                 yield return "    It is fenced (member/history says why), so the member cannot start, and counts as lost.";
             }

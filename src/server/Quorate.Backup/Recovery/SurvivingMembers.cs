@@ -81,7 +81,7 @@ internal sealed class SurvivingMembers
     public IEnumerable<ulong> AbsentVoters => Memberships.SelectMany(VotersOf).Distinct().Where(LacksLog);
 
     private IEnumerable<DirectoryReport> WithWholeLog =>
-        Reports.Where(report => report is { Damage: null, Facts.IsFenced: false } && !WasWiped(report));
+        Reports.Where(report => report is { Damage: null, IsFenced: false } && !WasWiped(report));
 
     public static IReadOnlyList<ulong> VotersOf(ClusterView view) => view.ToConfState().Voters;
 

@@ -1,10 +1,12 @@
+using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
 
 namespace Quorate.Replication.Joining;
 
 /// <summary>The cluster that --join has found for a member without data.</summary>
 /// <param name="Version">The etcd version that the member must behave like.</param>
-/// <param name="IsEnrolled">
-/// Whether the cluster runs, and lists the member as a learner or as the second of two voters. Otherwise the member founds it.
+/// <param name="Kind">
+/// <see cref="StartKind.Enrol"/> if the cluster runs, and lists the member as a learner or as the second of two voters.
+/// Otherwise <see cref="StartKind.Found"/>.
 /// </param>
-internal sealed record JoinResult(RemoteCluster Cluster, Version Version, bool IsEnrolled);
+internal sealed record JoinResult(RemoteCluster Cluster, Version Version, StartKind Kind);

@@ -250,7 +250,7 @@ internal sealed class Joiner(JoinSettings settings, MemberOptions options, IJoin
         {
             // The ids of the member and the cluster are derived from the token, so a random token gives each founding new ids.
             RemoteCluster founded = new InitialCluster([(_options.Name, _options.PeerUrls)]).ToCluster(NewToken(_options.Random));
-            return new JoinResult(founded, _options.CompatVersion, IsEnrolled: false);
+            return new JoinResult(founded, _options.CompatVersion, StartKind.Found);
         }
 
         string remedy = FindCallers() is null

@@ -1,5 +1,6 @@
 using Quorate.Fairness;
 using Quorate.Replication.Context;
+using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 
@@ -302,7 +303,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
             Lineage = answers.Select(answer => answer.Lineage).FirstOrDefault(lineage => lineage is not null),
             Quota = answers.Min(answer => answer.Quota),
         };
-        return new JoinResult(cluster, version, IsEnrolled: true);
+        return new JoinResult(cluster, version, StartKind.Enrol);
     }
 
     private bool HasOwnUrl(ClusterMember member) => member.IsAtAnyOf(options.PeerUrls);

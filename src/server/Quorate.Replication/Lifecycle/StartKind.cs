@@ -1,6 +1,6 @@
 namespace Quorate.Replication.Lifecycle;
 
-/// <summary>What a start does, as <see cref="StartRules"/> decides it.</summary>
+/// <summary>What a start does to the log.</summary>
 internal enum StartKind
 {
     /// <summary>Continue from the log.</summary>
@@ -17,13 +17,4 @@ internal enum StartKind
 
     /// <summary>Take the id that an operator has added to the running cluster of --initial-cluster.</summary>
     JoinExisting,
-
-    RefuseFenced,
-    RefuseNewerVersion,
-    RefuseV2Keys,
-    RefuseUnconfirmedMembers,
-    RefuseLostLogEnd,
-    RefuseFormerMembers,
-    RefuseSpentFlag,
-    RefuseForcingRemoved,
 }

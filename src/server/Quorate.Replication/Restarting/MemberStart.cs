@@ -12,9 +12,9 @@ using Quorate.Storage.Wal;
 namespace Quorate.Replication.Restarting;
 
 /// <summary>
-/// One start of a member, as a sequence: open the directory, ask the hosts, let <see cref="StartRules"/> decide, and carry that
-/// out. Only the last step founds, forces or joins. The rules are also consulted before the earlier steps, so that a refused
-/// member repairs nothing and asks nobody.
+/// One start of a member. Without a log, it finds its cluster, and then creates its files. With a log, it opens the directory and
+/// asks other hosts, and only its last step forces a recovery or finishes a first start. <see cref="StartRules"/> judge each step
+/// before the next, so that a refused member goes no further.
 /// </summary>
 /// <param name="joiner">Null without --join.</param>
 internal sealed class MemberStart(MemberOptions given, IPeerTransport transport, Joiner? joiner = null)
@@ -22,10 +22,10 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
     private readonly MemberOptions _settings = joiner?.Options ?? given;
     private readonly MemberLogger _log = new(given.Log);
 
-    /// <summary>What is known apart from the stored data and the hosts. It outlasts a second opening of the directory.</summary>
-    private StartFacts _facts;
+    /// <inheritdoc cref="ProcessFacts.IsRepaired"/>
+    private bool _isRepaired;
 
-    /// <inheritdoc cref="StartFacts.IsRetry"/>
+    /// <inheritdoc cref="ProcessFacts.IsRetry"/>
     public bool IsRetry { get; init; }
 
     /// <summary>Receives the peer URLs that the stored data has for this member, and may refuse the start by throwing.</summary>
@@ -34,30 +34,40 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
     /// <summary>Called when the member exists, before its transport starts.</summary>
     public Action<Member>? Identified { get; init; }
 
+    private bool Forces => StartRules.Forces(
+        new ProcessFacts { HasForceFlag = _settings.ForceNewCluster, IsRetry = IsRetry, IsRepaired = _isRepaired });
+
+    /// <summary>What a first start does with the cluster that its flags describe.</summary>
+    private StartKind KindByFlags => _settings.JoinsExisting ? StartKind.JoinExisting : StartKind.Found;
+
+    private StartRefusals Refusals => new(_settings, _log);
+
     /// <summary>Returns the member, which serves clients when <see cref="Member.Ready"/> completes.</summary>
     /// <exception cref="BootstrapException">The member cannot start.</exception>
     /// <exception cref="DataAppearedException">The start must be repeated.</exception>
     public async Task<Member> RunAsync(CancellationToken cancellation)
     {
-        if (joiner is not null)
-        {
-            SpareLearnerData.In(_settings).FinishDiscarding();
-        }
-
-        _facts = new StartFacts
-        {
-            JoinsExisting = _settings.JoinsExisting,
-            HasForceFlag = _settings.ForceNewCluster,
-            IsRetry = IsRetry,
-            HasLog = joiner is not { BeganEmpty: true } && WriteAheadLog.Exists(_settings.Files, _settings.LogDirectory),
-        };
-        Task<MemberParts> creating = _facts.HasLog ? StartFromLogAsync(cancellation) : StartEmptyAsync(cancellation);
+        Task<MemberParts> creating = HasLog() ? StartFromLogAsync(cancellation) : StartEmptyAsync(cancellation);
         var member = new Member(await creating.ConfigureAwait(false));
         joiner?.Attach(member);
         Identified?.Invoke(member);
         member.Start();
         joiner?.Follow(member);
         return member;
+    }
+
+    /// <summary>
+    /// The host has looked at the directory too, to prepare its ports and flags. But it may have waited for DNS or a discovery
+    /// service since, and a disk may have been mounted meanwhile. A first start would overwrite that disk's log.
+    /// </summary>
+    private bool HasLog()
+    {
+        if (joiner is not null)
+        {
+            SpareLearnerData.In(_settings).FinishDiscarding();
+        }
+
+        return joiner is not { BeganEmpty: true } && WriteAheadLog.Exists(_settings.Files, _settings.LogDirectory);
     }
 
     private async Task<MemberParts> StartEmptyAsync(CancellationToken cancellation)
@@ -71,7 +81,7 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
         var checks = new FirstStartChecks(options, transport, _log);
         RemoteCluster cluster = joined?.Cluster ?? await checks.ChooseClusterAsync(cancellation).ConfigureAwait(false);
 
-        StartKind kind = Decide(_facts with { IsEnrolled = joined is { IsEnrolled: true } }, stored: null);
+        StartKind kind = joined?.Kind ?? KindByFlags;
         if (kind == StartKind.Enrol)
         {
             checks.WarnOfLowerQuota([cluster]);
@@ -110,45 +120,49 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
 
     private async Task<MemberParts> ContinueAsync(MemberDirectory directory, CancellationToken cancellation)
     {
-        // Open the directory.
+        // Open the directory, and judge its data.
         MemberOptions options = directory.Options;
         directory.Prepare(hasLog: true);
-        StoredState stored = await OpenOrRepairAsync(directory, cancellation).ConfigureAwait(false);
-        StartFacts facts = stored.AddTo(_facts);
-        bool mayForce = Decide(facts, stored) == StartKind.Force;
+        (OpeningFacts opening, StoredState stored) = await OpenOrRepairAsync(directory, cancellation).ConfigureAwait(false);
+        DataFacts data = stored.ReadFacts();
+        if (StartRules.CheckData(opening, data) is { } refusal)
+        {
+            throw Refusals.Describe(refusal, stored);
+        }
+
         CheckPeerUrls?.Invoke(stored.Applied.Members.GetValueOrDefault(stored.Id)?.PeerUrls ?? []);
 
-        // Ask the hosts.
-        RemoteCluster? first = null;
-        if (mayForce && facts is { IsFlagSpent: true, IsAlone: false })
+        // Ask the peers.
+        if (StartRules.NeedsSilentPeers(opening, data))
         {
-            facts = facts with { IsPeerRunning = await IsPeerRunningAsync(stored, cancellation).ConfigureAwait(false) };
-            if (facts.IsPeerRunning && await HasPeerGoneOnAsync(stored, cancellation).ConfigureAwait(false))
-            {
-                options.Record.RecordPeerWentOn();
-            }
+            await RefuseIfPeerRunsAsync(options, stored, cancellation).ConfigureAwait(false);
         }
-        else if (!mayForce && stored.IsUnfinished)
+
+        StartKind kind = opening.Forces ? StartKind.Force : StartKind.Restart;
+        RemoteCluster? first = null;
+        if (kind == StartKind.Restart && stored.IsUnfinished)
         {
             first = await new FirstStartResumer(options, _log, new FirstStartChecks(options, transport, _log))
                 .FindClusterAsync(stored, cancellation).ConfigureAwait(false);
+            if (first is not null)
+            {
+                kind = KindByFlags;
+            }
         }
 
-        // Decide. The hosts of --join can only forbid what was decided, which they need to know.
-        StartKind kind = Decide(facts with { CanFinishFirstStart = first is not null }, stored);
-        bool forces = kind == StartKind.Force;
+        // Ask the hosts of --join, which can only forbid the start.
         if (joiner is not null)
         {
-            Version version = await joiner.CheckHostsAsync(stored, forces, cancellation).ConfigureAwait(false);
+            Version version = await joiner.CheckHostsAsync(stored, opening.Forces, cancellation).ConfigureAwait(false);
             options = options with { CompatVersion = version };
         }
 
         // Carry it out.
-        return Finish(kind, directory, directory.Continue(stored, forces), first, options);
+        return Finish(kind, directory, directory.Continue(stored, opening.Forces), first, options);
     }
 
     /// <summary>Opens the data. If the database is damaged or missing, this first fetches a copy from another member.</summary>
-    private async Task<StoredState> OpenOrRepairAsync(MemberDirectory directory, CancellationToken cancellation)
+    private async Task<(OpeningFacts, StoredState)> OpenOrRepairAsync(MemberDirectory directory, CancellationToken cancellation)
     {
         MemberOptions options = directory.Options;
         try
@@ -168,13 +182,13 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
                     throw new BootstrapException($"{lost.Message}; no other member sent its database; {remedy}", lost);
                 }
 
-                if (_facts.ObeysForceFlag)
+                if (Forces)
                 {
                     _log.Warn("ignoring --force-new-cluster, because another member runs and has sent its database",
                         ("remedy", "remove the flag. If the cluster has lost its quorum for good, see `etcdutl recover --help`"));
                 }
 
-                _facts = _facts with { IsRepaired = true };
+                _isRepaired = true;
                 return Open(directory);
             }
             catch (Exception error) when (error is StorageException or FormatException or DatabaseLostException)
@@ -184,61 +198,45 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
         }
     }
 
-    private StoredState Open(MemberDirectory directory)
+    private (OpeningFacts, StoredState) Open(MemberDirectory directory)
     {
         // A flag that this start does not obey is spent at once. If the start ended early, the next one would obey it otherwise.
-        if (_facts is { HasForceFlag: true, ObeysForceFlag: false })
+        bool forces = Forces;
+        if (_settings.ForceNewCluster && !forces)
         {
             directory.RecordForceFlag();
         }
 
         var fences = new Fences(directory.Options, _log);
-        _facts = _facts with { IsFenced = fences.ForbidStart };
-        if (Decide(_facts, stored: null) != StartKind.Force)
+        var opening = new OpeningFacts { Forces = forces, IsFenced = fences.ForbidStart };
+        if (!StartRules.MayOpen(opening))
+        {
+            throw Refusals.DescribeFence();
+        }
+
+        // A forced recovery writes the file anew. Until then it may hold a fence, which a repair would lift.
+        if (!forces)
         {
             fences.RepairHistory();
         }
 
-        return directory.Open();
+        return (opening, directory.Open());
     }
 
-    /// <summary>
-    /// A member listens at its peer port before it looks for the others. So if both members of a pair start with a forgotten
-    /// flag, the later one finds the earlier one, and they cannot both force.
-    /// </summary>
-    private async Task<bool> IsPeerRunningAsync(StoredState stored, CancellationToken cancellation)
+    private async Task RefuseIfPeerRunsAsync(MemberOptions options, StoredState stored, CancellationToken cancellation)
     {
-        bool[] listens = await Task.WhenAll(UrlsOfPeers(stored).Select(url => transport.IsListeningAsync(url, cancellation)))
-            .ConfigureAwait(false);
-        return listens.Contains(true);
-    }
-
-    /// <summary>
-    /// Whether a peer answers that it runs without this member: it has dropped it, or was recovered or restored since. A peer
-    /// that hangs proves nothing, just as one that is down. It may have been forced, but must not block a failover for good.
-    /// </summary>
-    private async Task<bool> HasPeerGoneOnAsync(StoredState stored, CancellationToken cancellation)
-    {
-        ulong clusterId = stored.Applied.ClusterId;
-        bool Proves(RemoteCluster told) => told.HasDropped(clusterId, stored.Id)
-            || (told.Lineage is { IsRebuilt: true } && !told.IsOf(clusterId, stored.Lineage));
-
-        return await transport.AskAsync([.. UrlsOfPeers(stored)], cancellation, accepts: Proves).ConfigureAwait(false)
-            is not null;
-    }
-
-    private IEnumerable<string> UrlsOfPeers(StoredState stored) => stored.Recovery.UrlsOfPeers.Except(_settings.PeerUrls);
-
-    /// <summary>Returns the decision, or throws it if it is a refusal.</summary>
-    private StartKind Decide(StartFacts facts, StoredState? stored)
-    {
-        StartKind kind = StartRules.Decide(facts);
-        if (new StartRefusals(_settings, _log).Find(kind, stored) is { } refusal)
+        var peers = new SilentPeersCheck(options, transport, stored);
+        if (await peers.AreSilentAsync(cancellation).ConfigureAwait(false))
         {
-            throw refusal;
+            return;
         }
 
-        return kind;
+        if (await peers.HasPeerGoneOnAsync(cancellation).ConfigureAwait(false))
+        {
+            options.Record.RecordPeerWentOn();
+        }
+
+        throw Refusals.DescribeSpentFlag();
     }
 
     /// <param name="first">The cluster of a first start; otherwise null.</param>

@@ -31,8 +31,11 @@ internal sealed record DirectoryReport
         Stored = new StoredState(options, backend, start, contents, before);
         Stored.Version.CheckSupported();
         var log = new MemberLogger(null);
-        Facts = Stored.AddTo(new StartFacts { HasLog = true, IsFenced = new Fences(options, log).ForbidStart });
-        Refusal = new StartRefusals(options, log).Find(Decision, Stored);
+        IsFenced = new Fences(options, log).ForbidStart;
+        Facts = Stored.ReadFacts();
+        var opening = new OpeningFacts { Forces = false, IsFenced = IsFenced };
+        BrokenRule = StartRules.MayOpen(opening) ? StartRules.CheckData(opening, Facts) : StartRefusal.Fenced;
+        Refusal = BrokenRule is { } rule ? new StartRefusals(options, log).Describe(rule, Stored) : null;
         Lineage = options.Record.Lineage.Read();
         Memberships = PossibleMemberships.Replay(Stored.Cluster, Entries, DatabaseIndex, State.Commit);
         Cluster = Stored.Cluster.View;
@@ -46,10 +49,14 @@ internal sealed record DirectoryReport
 
     public StoredState Stored { get; }
 
-    /// <summary>What a member without special flags would know about this directory.</summary>
-    public StartFacts Facts { get; }
+    /// <inheritdoc cref="OpeningFacts.IsFenced"/>
+    public bool IsFenced { get; }
 
-    public StartKind Decision => StartRules.Decide(Facts);
+    /// <summary>What a member without special flags would know about this directory.</summary>
+    public DataFacts Facts { get; }
+
+    /// <summary>The first of the <see cref="StartRules"/> that forbids that member to start; null if none does.</summary>
+    public StartRefusal? BrokenRule { get; }
 
     /// <summary>The error with which that member would refuse to start; null if it starts.</summary>
     public BootstrapException? Refusal { get; private init; }

@@ -12,31 +12,37 @@ internal sealed class StartRefusals(MemberOptions options, MemberLogger log)
 
     private string Remedy => StartErrors.RemedyForLostData(options);
 
-    /// <summary>Returns null if the decision is no refusal.</summary>
-    /// <param name="stored">Null before the data is open, when only a fence can refuse the start.</param>
-    public BootstrapException? Find(StartKind kind, StoredState? stored) => kind switch
+    public BootstrapException Describe(StartRefusal refusal, StoredState stored) => refusal switch
     {
-        StartKind.RefuseFenced => DescribeFence(),
-        StartKind.RefuseNewerVersion => stored!.Version.Refuse(options.CompatVersion, log),
-        StartKind.RefuseV2Keys => new(V2DataDetector.Refusal($"the data directory {options.DataDirectory}")),
-        StartKind.RefuseUnconfirmedMembers => new(
-            $"{DescribeLoss(SnapshotPathOf(stored!.Start))}, and the database may list other members than it does; if it cannot "
+        StartRefusal.Fenced => DescribeFence(),
+        StartRefusal.NewerVersion => stored.Version.Refuse(options.CompatVersion, log),
+        StartRefusal.V2Keys => new(V2DataDetector.Refusal($"the data directory {options.DataDirectory}")),
+        StartRefusal.UnconfirmedMembers => new(
+            $"{DescribeLoss(SnapshotPathOf(stored.Start))}, and the database may list other members than it does; if it cannot "
             + $"be put back, {Remedy}"),
-        StartKind.RefuseLostLogEnd => new(
-            $"the log {options.LogDirectory} ends at index {stored!.LastIndex}, but the database {options.DatabasePath} has the "
+        StartRefusal.LostLogEnd => new(
+            $"the log {options.LogDirectory} ends at index {stored.LastIndex}, but the database {options.DatabasePath} has the "
             + $"effects of entries up to {stored.DatabaseIndex}: the end of the log is lost; {Remedy}"),
-        StartKind.RefuseFormerMembers => DescribeFormerMembers(stored!.FormerMembers),
-        StartKind.RefuseSpentFlag => new(SpentFlag)
-        {
-            Advice = "remove --force-new-cluster from the flags, the environment or the configuration file, and start this "
-                + "member again. Its data is unchanged. Forcing would drop the other members, and the writes that only they "
-                + $"have. To do that on purpose, delete {options.Record.Forced.Path}, and start with the flag",
-        },
-        StartKind.RefuseForcingRemoved => new(
+        StartRefusal.FormerMembers => DescribeFormerMembers(stored.FormerMembers),
+        StartRefusal.SpentFlag => DescribeSpentFlag(),
+        StartRefusal.ForcingRemoved => new(
             "--force-new-cluster cannot continue a log that removes this member. To make a cluster of its data in a new "
             + $"directory, run `etcdutl recover {options.DataDirectory}"
             + (string.IsNullOrEmpty(options.WalDirectory) ? "`" : $" --wal-dir={options.WalDirectory}`")),
-        _ => null,
+        _ => throw new ArgumentOutOfRangeException(nameof(refusal)),
+    };
+
+    public BootstrapException DescribeFence()
+    {
+        (string advice, string? error) = options.Record.Lineage.ReadFence() ?? default;
+        return new BootstrapException(string.IsNullOrEmpty(error) ? StartErrors.SecondCluster : error) { Advice = advice };
+    }
+
+    public BootstrapException DescribeSpentFlag() => new(SpentFlag)
+    {
+        Advice = "remove --force-new-cluster from the flags, the environment or the configuration file, and start this "
+            + "member again. Its data is unchanged. Forcing would drop the other members, and the writes that only they "
+            + $"have. To do that on purpose, delete {options.Record.Forced.Path}, and start with the flag",
     };
 
     public static string DescribeLoss(string file) => $"the snapshot file {file} is missing, damaged or unreadable";
@@ -52,10 +58,4 @@ internal sealed class StartRefusals(MemberOptions options, MemberLogger log)
 
     private string SnapshotPathOf(WalSnapshot start) =>
         new SnapshotFiles(options.Files, options.SnapshotDirectory).PathOf(start.Term, start.Index);
-
-    private BootstrapException DescribeFence()
-    {
-        (string advice, string? error) = options.Record.Lineage.ReadFence() ?? default;
-        return new BootstrapException(string.IsNullOrEmpty(error) ? StartErrors.SecondCluster : error) { Advice = advice };
-    }
 }

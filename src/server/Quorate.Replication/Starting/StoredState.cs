@@ -126,8 +126,7 @@ internal sealed class StoredState
         }
     }
 
-    /// <summary>Returns the facts that were known before, with those of the stored data.</summary>
-    public StartFacts AddTo(StartFacts facts) => facts with
+    public DataFacts ReadFacts() => new()
     {
         IsOfNewerVersion = Version.IsNewerThan(_options.CompatVersion),
         WouldLoseV2Keys = !_options.DropsV2Keys && !_options.Record.V2Loss.Exists && HasV2Keys,
@@ -136,7 +135,7 @@ internal sealed class StoredState
         ListsFormerMembers = FormerMembers.Length > 0,
         HasRunQuorate = _hasRunQuorate,
         IsFlagSpent = _options.Record.Forced.Exists,
-        IsPeerRunning = _options.Record.HasPeerGoneOn,
+        HasPeerGoneOn = _options.Record.HasPeerGoneOn,
         IsRemoved = Recovery.IsRemoved,
         IsAlone = Recovery.IsAlone,
         IsInEveryQuorum = Recovery.IsInEveryQuorum && ForcedRecovery.IsNeededBy(FormerVoters, Id),

@@ -5,76 +5,91 @@ namespace Quorate.Replication.Tests.Lifecycle;
 
 public sealed class StartRulesTests
 {
-    private const string Forcing = "HasLog HasForceFlag";
+    private const string Flag = nameof(ProcessFacts.HasForceFlag);
+    private const string Fenced = nameof(OpeningFacts.IsFenced);
 
-    private static readonly PropertyInfo[] s_facts = [.. typeof(StartFacts).GetProperties().Where(fact => fact.CanWrite)];
+    private static readonly string[] s_facts = [Fenced,
+        .. typeof(ProcessFacts).GetProperties().Concat(typeof(DataFacts).GetProperties()).Select(fact => fact.Name)];
 
     [Theory]
-    [InlineData("", StartKind.Found)]
-    [InlineData("HasForceFlag", StartKind.Found)]
-    [InlineData("IsFenced", StartKind.Found)]
-    [InlineData("JoinsExisting HasForceFlag", StartKind.JoinExisting)]
-    [InlineData("IsEnrolled HasForceFlag", StartKind.Enrol)]
-    [InlineData("HasLog", StartKind.Restart)]
-    [InlineData("HasLog JoinsExisting", StartKind.Restart)]
-    [InlineData("HasLog IsFlagSpent IsRemoved", StartKind.Restart)]
-    [InlineData("HasLog CanFinishFirstStart", StartKind.Found)]
-    [InlineData("HasLog CanFinishFirstStart JoinsExisting", StartKind.JoinExisting)]
-    [InlineData("HasLog IsFenced IsOfNewerVersion", StartKind.RefuseFenced)]
-    [InlineData("HasLog IsOfNewerVersion HasUnconfirmedMembers", StartKind.RefuseNewerVersion)]
-    [InlineData("HasLog WouldLoseV2Keys", StartKind.RefuseV2Keys)]
-    [InlineData("HasLog HasUnconfirmedMembers", StartKind.RefuseUnconfirmedMembers)]
-    [InlineData("HasLog HasLostLogEnd", StartKind.RefuseLostLogEnd)]
-    [InlineData("HasLog ListsFormerMembers", StartKind.RefuseFormerMembers)]
-    [InlineData("HasLog ListsFormerMembers HasRunQuorate", StartKind.Restart)]
-    [InlineData(Forcing, StartKind.Force)]
-    [InlineData($"{Forcing} IsPeerRunning", StartKind.Force)]
-    [InlineData($"{Forcing} IsFenced HasUnconfirmedMembers ListsFormerMembers CanFinishFirstStart", StartKind.Force)]
-    [InlineData($"{Forcing} IsRetry", StartKind.Restart)]
-    [InlineData($"{Forcing} IsRepaired IsFlagSpent", StartKind.Restart)]
-    [InlineData($"{Forcing} IsRepaired IsFenced", StartKind.RefuseFenced)]
-    [InlineData($"{Forcing} IsOfNewerVersion", StartKind.RefuseNewerVersion)]
-    [InlineData($"{Forcing} WouldLoseV2Keys", StartKind.RefuseV2Keys)]
-    [InlineData($"{Forcing} HasLostLogEnd", StartKind.RefuseLostLogEnd)]
-    [InlineData($"{Forcing} IsRemoved", StartKind.RefuseForcingRemoved)]
-    [InlineData($"{Forcing} IsFlagSpent", StartKind.RefuseSpentFlag)]
-    [InlineData($"{Forcing} IsFlagSpent IsRemoved", StartKind.RefuseSpentFlag)]
-    [InlineData($"{Forcing} IsFlagSpent IsAlone", StartKind.Force)]
-    [InlineData($"{Forcing} IsFlagSpent IsInEveryQuorum", StartKind.Force)]
-    [InlineData($"{Forcing} IsFlagSpent IsInEveryQuorum IsPeerRunning", StartKind.RefuseSpentFlag)]
-    [InlineData($"{Forcing} IsFlagSpent IsInEveryQuorum IsFenced", StartKind.RefuseSpentFlag)]
-    internal void The_facts_decide_the_kind_of_start(string facts, StartKind expected) => Assert.Equal(expected,
-        StartRules.Decide(With(facts.Split(' ', StringSplitOptions.RemoveEmptyEntries)
-            .Select(name => s_facts.Single(fact => fact.Name == name)))));
+    [InlineData("", "restart")]
+    [InlineData("IsFlagSpent IsRemoved", "restart")]
+    [InlineData("IsFenced IsOfNewerVersion", "Fenced")]
+    [InlineData("IsOfNewerVersion HasUnconfirmedMembers", "NewerVersion")]
+    [InlineData("WouldLoseV2Keys", "V2Keys")]
+    [InlineData("HasUnconfirmedMembers", "UnconfirmedMembers")]
+    [InlineData("HasLostLogEnd", "LostLogEnd")]
+    [InlineData("ListsFormerMembers", "FormerMembers")]
+    [InlineData("ListsFormerMembers HasRunQuorate", "restart")]
+    [InlineData(Flag, "force")]
+    [InlineData($"{Flag} HasPeerGoneOn", "force")]
+    [InlineData($"{Flag} IsFenced HasUnconfirmedMembers ListsFormerMembers", "force")]
+    [InlineData($"{Flag} IsRetry", "restart")]
+    [InlineData($"{Flag} IsRepaired IsFlagSpent", "restart")]
+    [InlineData($"{Flag} IsRepaired IsFenced", "Fenced")]
+    [InlineData($"{Flag} IsOfNewerVersion", "NewerVersion")]
+    [InlineData($"{Flag} WouldLoseV2Keys", "V2Keys")]
+    [InlineData($"{Flag} HasLostLogEnd", "LostLogEnd")]
+    [InlineData($"{Flag} IsRemoved", "ForcingRemoved")]
+    [InlineData($"{Flag} IsFlagSpent", "SpentFlag")]
+    [InlineData($"{Flag} IsFlagSpent IsRemoved", "SpentFlag")]
+    [InlineData($"{Flag} IsFlagSpent IsAlone", "force")]
+    [InlineData($"{Flag} IsFlagSpent IsInEveryQuorum", "force if the peers are silent")]
+    [InlineData($"{Flag} IsFlagSpent IsInEveryQuorum HasPeerGoneOn", "SpentFlag")]
+    [InlineData($"{Flag} IsFlagSpent IsInEveryQuorum IsFenced", "SpentFlag")]
+    public void The_facts_decide_whether_a_member_starts(string facts, string expected)
+    {
+        string[] set = facts.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+
+        Assert.Empty(set.Except(s_facts));
+        Assert.Equal(expected, Decide(set));
+    }
 
     [Fact]
     public void No_combination_of_facts_forces_without_an_order_or_starts_as_if_the_flag_had_been_obeyed()
     {
         for (int bits = 0; bits < 1 << s_facts.Length; bits++)
         {
-            StartFacts facts = With(s_facts.Where((_, index) => ((bits >> index) & 1) == 1));
-            StartKind kind = StartRules.Decide(facts);
-            if (kind == StartKind.Force)
+            string[] set = [.. s_facts.Where((_, index) => ((bits >> index) & 1) == 1)];
+            bool isOrdered = With<ProcessFacts>(set) is { HasForceFlag: true, IsRetry: false, IsRepaired: false };
+            DataFacts data = With<DataFacts>(set);
+            Assert.True(Decide(set) switch
             {
-                Assert.True(facts is { HasLog: true, HasForceFlag: true, IsRetry: false, IsRepaired: false, IsRemoved: false });
-                Assert.True(facts is { IsFlagSpent: false } or { IsAlone: true }
-                    or { IsInEveryQuorum: true, IsPeerRunning: false });
-            }
-            else if (facts.HasLog && kind is StartKind.Restart or StartKind.Found or StartKind.JoinExisting)
-            {
-                Assert.True(facts is { IsFenced: false, HasUnconfirmedMembers: false, ObeysForceFlag: false });
-            }
+                "force" => isOrdered && data is { IsRemoved: false } and ({ IsFlagSpent: false } or { IsAlone: true }),
+                "force if the peers are silent" => isOrdered && !set.Contains(Fenced)
+                    && data is { IsRemoved: false, IsInEveryQuorum: true, HasPeerGoneOn: false },
+                "restart" => !isOrdered && !set.Contains(Fenced) && !data.HasUnconfirmedMembers,
+                _ => true,
+            }, string.Join(' ', set));
         }
     }
 
-    private static StartFacts With(IEnumerable<PropertyInfo> set)
+    /// <summary>Asks the rules in the order of a start.</summary>
+    private static string Decide(string[] set)
     {
-        object facts = default(StartFacts);
-        foreach (PropertyInfo fact in set)
+        var opening = new OpeningFacts { Forces = StartRules.Forces(With<ProcessFacts>(set)), IsFenced = set.Contains(Fenced) };
+        DataFacts data = With<DataFacts>(set);
+        if ((StartRules.MayOpen(opening) ? StartRules.CheckData(opening, data) : StartRefusal.Fenced) is { } refusal)
         {
-            fact.SetValue(facts, true);
+            return $"{refusal}";
         }
 
-        return (StartFacts)facts;
+        if (StartRules.NeedsSilentPeers(opening, data))
+        {
+            return "force if the peers are silent";
+        }
+
+        return opening.Forces ? "force" : "restart";
+    }
+
+    private static T With<T>(string[] set)
+    {
+        T facts = Activator.CreateInstance<T>();
+        foreach (PropertyInfo fact in typeof(T).GetProperties())
+        {
+            fact.SetValue(facts, set.Contains(fact.Name));
+        }
+
+        return facts;
     }
 }
