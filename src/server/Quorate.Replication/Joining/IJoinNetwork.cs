@@ -42,6 +42,6 @@ internal interface IJoinNetwork
     /// </summary>
     Task<SpareOfferResponse> OfferAsync(JoinEndpoint endpoint, SpareOfferRequest offer, CancellationToken cancellation);
 
-    /// <summary>Returns <see cref="Joiner.Describe"/> of a member. Throws if that member was started with data.</summary>
+    /// <summary>Returns <see cref="Founder.Describe"/> of a member. Throws if that member was started with data.</summary>
     Task<WaitingMember> DescribeAsync(JoinEndpoint endpoint, CancellationToken cancellation);
 }

@@ -8,5 +8,5 @@ internal interface IWaitingPorts
     /// Whether the member has --voters and has found its cluster, so that it may have to wait as a spare. Other hosts then cannot
     /// connect.
     /// </param>
-    Task WaitAsync(Joiner joiner, bool isSpare);
+    Task WaitAsync(Founder founder, bool isSpare);
 }

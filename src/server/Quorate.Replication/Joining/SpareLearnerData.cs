@@ -36,6 +36,12 @@ internal sealed class SpareLearnerData(IFileSystem files, string dataDirectory, 
 
     public static SpareLearnerData In(MemberOptions options) => new(options.Files, options.DataDirectory, options.LogDirectory);
 
+    /// <summary>
+    /// Whether a member joined as a spare, and has not finished joining. The file <c>member/spare</c> holds its id until
+    /// <see cref="PostJoinReconciler"/> sees it in its intended role.
+    /// </summary>
+    public static bool IsSpare(MemberOptions member, ulong id) => member.CanBeSpare && In(member).IsOf(id);
+
     public void Begin(ulong learner) => _record.Spare.Write($"{learner:x}");
 
     public bool IsOf(ulong member) => _record.Spare.Read().FirstOrDefault() == $"{member:x}";

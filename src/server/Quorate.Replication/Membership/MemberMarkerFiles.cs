@@ -40,6 +40,9 @@ internal sealed class MemberMarkerFiles(IFileSystem files, string dataDirectory)
     /// </summary>
     public MarkerFile Joined => new(files, Directory, "joined-version");
 
+    /// <summary>The version in <see cref="Joined"/>; null if there is none.</summary>
+    public Version? JoinedVersion => Joined.Read() is [string text, ..] ? EtcdVersion.ParseMinor(text) : null;
+
     public MarkerFile Address => new(files, Directory, "joined-address");
 
     public MarkerFile Names => new(files, Directory, "joined-names");
@@ -65,4 +68,6 @@ internal sealed class MemberMarkerFiles(IFileSystem files, string dataDirectory)
     /// manager repeats a start with the forgotten flag, which would otherwise succeed as soon as that peer restarts.
     /// </summary>
     public void RecordPeerWentOn() => Forced.Update(FlagWasSet, "a peer has run without this member since");
+
+    public void RecordJoined(Version version, Random random) => Joined.Write(version.ToString(2), $"{random.NextInt64():x16}");
 }

@@ -1,3 +1,4 @@
+using Quorate.Raft.Verification;
 using Quorate.Replication.Context;
 using Quorate.Replication.Joining;
 using Quorate.Replication.Peers;
@@ -69,11 +70,11 @@ internal sealed class MemberRunner(TimeProvider time)
     {
         null when startError is DataAppearedException => new RunOutcome.Retry(RetryReason.DataAppeared),
         { HasHandedOver: true } => new RunOutcome.Retry(RetryReason.HandedOver),
-        { WasRemoved: true, IsReplaced: false } when Joiner.IsSpare(ended.Options, ended.Id) =>
+        { WasRemoved: true, IsReplaced: false } when SpareLearnerData.IsSpare(ended.Options, ended.Id) =>
             new RunOutcome.Retry(RetryReason.NotNeeded),
         { IsReleased: true } => new RunOutcome.Retry(RetryReason.Released),
         { WasRemoved: true } => new RunOutcome.Retire(startError),
-        { Options.UsesJoin: true, AppliedIndex: 0 } when Joiner.ShowsSpentId(ended.Failure) =>
+        { Options.UsesJoin: true, AppliedIndex: 0 } when ShowsSpentId(ended.Failure) =>
             new RunOutcome.Retry(RetryReason.IdSpent),
 
         // A start has its own repair. If that has not helped, further starts would fail in the same way. Without its log,
@@ -82,6 +83,10 @@ internal sealed class MemberRunner(TimeProvider time)
             new RunOutcome.Retry(RetryReason.DatabaseDamaged),
         _ => new RunOutcome.Fail(startError),
     };
+
+    /// <summary>Whether a member's failure shows that an earlier member with its id had data which it lacks.</summary>
+    internal static bool ShowsSpentId(Exception? failure) =>
+        failure is RaftFatalException { LogLacksEntries: true } or BootstrapException { HasRunBefore: true };
 
     private async Task<RunOutcome> AttemptAsync(Func<Task> start, Func<Task<bool>> waitForEnd, CancellationToken cancellation)
     {

@@ -37,13 +37,13 @@ internal sealed class ClientPorts(InterimListeners interim, EtcdLog log, Action?
         Closed,
     }
 
-    public Task AnswerProbesAsync() => interim.IsOpen ? Task.CompletedTask : WaitAsync(joiner: null, isSpare: false);
+    public Task AnswerProbesAsync() => interim.IsOpen ? Task.CompletedTask : WaitAsync(founder: null, isSpare: false);
 
-    /// <param name="joiner">Null if the member waits to bootstrap its cluster.</param>
-    public Task WaitAsync(Joiner? joiner, bool isSpare) => ChangeAsync(async () =>
+    /// <param name="founder">Null if the member waits to bootstrap its cluster.</param>
+    public Task WaitAsync(Founder? founder, bool isSpare) => ChangeAsync(async () =>
     {
         bool isFirst = !interim.IsOpen;
-        await interim.AwaitClusterAsync(joiner, isSpare).ConfigureAwait(false);
+        await interim.AwaitClusterAsync(founder, isSpare).ConfigureAwait(false);
         if (isFirst)
         {
             beganWaiting?.Invoke();

@@ -91,9 +91,9 @@ internal sealed class CarelessRun : IRun
         bool isAged = _site.Etcd.MaybeAge(Hosts, host => _usesJoin ? _site.NameOf(host) : host.Name);
         Hosts.ToList().ForEach(_usesJoin ? _site.Start : host => host.StartNewCluster(Hosts));
         await RunForAsync(s_tick);
-        if (!isAged && Hosts[0].Joiner is { } joiner)
+        if (!isAged && Hosts[0].Joiner?.Founder is { } founder)
         {
-            await ResultAsync(joiner.FoundAsync(joiner.Describe().Run, Hosts.Count));
+            await ResultAsync(founder.FoundAsync(founder.Describe().Run, Hosts.Count));
         }
 
         await AwaitAsync(() => IsWhole, "no cluster is founded");

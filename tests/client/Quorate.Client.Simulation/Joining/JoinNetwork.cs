@@ -72,7 +72,7 @@ internal sealed class JoinNetwork(Site site, Machine own, Random random) : IJoin
         CallAsync(endpoint, Offer, s_changeTimeout, machine => machine.Member!.OfferSpareAsync(offer));
 
     public Task<WaitingMember> DescribeAsync(JoinEndpoint endpoint, CancellationToken cancellation) =>
-        CallAsync(endpoint, Describe, s_timeout, machine => Task.FromResult(machine.Joiner!.Describe()));
+        CallAsync(endpoint, Describe, s_timeout, machine => Task.FromResult(machine.Joiner!.Founder.Describe()));
 
     private static EtcdException Unavailable(string reason) => new(StatusCode.Unavailable, reason);
 

@@ -104,13 +104,13 @@ internal sealed class Operator(Site site, MembershipRules rules, JoiningNemesis 
     private void RequestFounding()
     {
         Machine machine = _random.Pick(site.Founders);
-        if (site.MayFound && machine is { IsUp: true, Joiner: { } joiner })
+        if (site.MayFound && machine is { IsUp: true, Joiner.Founder: { } founder })
         {
             // The "cluster init" request counts as pending until the member has answered or crashed. The loop below sleeps at
             // least once, which gives the member time to initialize its data directory.
             int incarnation = machine.Incarnation;
             site.OpenFoundings++;
-            Task request = joiner.FoundAsync(joiner.Describe().Run, site.UsesCommonUrl ? site.Hosts.Count : 0);
+            Task request = founder.FoundAsync(founder.Describe().Run, site.UsesCommonUrl ? site.Hosts.Count : 0);
             World.Begin("operator", async () =>
             {
                 do

@@ -60,7 +60,7 @@ internal sealed class SpareRun : IRun
         bool isAged = _site.Etcd.MaybeAge([.. _site.Hosts.Take(_site.Voters)], _site.NameOf);
         _site.Hosts.ToList().ForEach(_site.Start);
         await RunForAsync(s_tick);
-        Joiner? founder = _site.Hosts[0].Joiner;
+        Founder? founder = _site.Hosts[0].Joiner?.Founder;
         Task founding = isAged ? Task.CompletedTask : founder!.FoundAsync(founder.Describe().Run, first);
         await AwaitAsync(() => founding.IsCompletedSuccessfully && IsWhole, "no cluster is founded");
 

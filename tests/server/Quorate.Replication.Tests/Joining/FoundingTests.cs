@@ -118,10 +118,10 @@ public sealed class FoundingTests
     public void Cluster_init_fails_if_a_member_restarts_between_reporting_its_state_and_creating_the_cluster()
     {
         StartAll();
-        string run = _joining[_cluster[0]].Describe().Run;
+        string run = _joining[_cluster[0]].Founder.Describe().Run;
         _ = _joining.Start(_cluster[0]);
 
-        AssertRefused(_joining[_cluster[0]].FoundAsync(run, size: 0), "has restarted");
+        AssertRefused(_joining[_cluster[0]].Founder.FoundAsync(run, size: 0), "has restarted");
     }
 
     [Fact]

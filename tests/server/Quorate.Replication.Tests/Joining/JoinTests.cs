@@ -3,6 +3,7 @@ using Quorate.Raft.Messages;
 using Quorate.Raft.Verification;
 using Quorate.Replication.Joining;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Restarting;
 using Quorate.Replication.Running;
 using Quorate.Replication.Starting;
 using Quorate.Server.Replication;
@@ -376,10 +377,10 @@ public sealed class JoinTests
         MemberOptions options = _cluster[0].Running.Options;
         Exception shortLog = Assert.Throws<RaftFatalException>(() => new RaftLog(0, 0, []).CommitTo(1));
 
-        Assert.True(Joiner.ShowsSpentId(shortLog));
-        Assert.True(Joiner.ShowsSpentId(StartErrors.AlreadyStarted(1, options)));
-        Assert.False(Joiner.ShowsSpentId(new RaftFatalException(shortLog.Message)));
-        Assert.False(Joiner.ShowsSpentId(StartErrors.RestoredBesideOldMember(1, options, "http://b:2380")));
+        Assert.True(MemberRunner.ShowsSpentId(shortLog));
+        Assert.True(MemberRunner.ShowsSpentId(StartErrors.AlreadyStarted(1, options)));
+        Assert.False(MemberRunner.ShowsSpentId(new RaftFatalException(shortLog.Message)));
+        Assert.False(MemberRunner.ShowsSpentId(StartErrors.RestoredBesideOldMember(1, options, "http://b:2380")));
     }
 
     [Fact]

@@ -107,7 +107,7 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
     }
 
     public Task<int> Found(VirtualMember machine, int size = 0) =>
-        _joiners[machine].FoundAsync(_joiners[machine].Describe().Run, size);
+        _joiners[machine].Founder.FoundAsync(_joiners[machine].Founder.Describe().Run, size);
 
     private static EtcdException Unreachable() => new(StatusCode.Unavailable, "no response");
 
@@ -192,7 +192,7 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
             await all.Delivery.ContinueWith(_ => { }, CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously,
                 TaskScheduler.Default).ConfigureAwait(false);
             return Find(endpoint) is { IsConnected: true } machine && all._joiners.TryGetValue(machine, out Joiner? joiner)
-                ? joiner.Describe()
+                ? joiner.Founder.Describe()
                 : throw Unreachable();
         }
 

@@ -33,13 +33,13 @@ public sealed class MemberSettingsCheckTests
 
         files.CreateDurableDirectory("/data/member/wal");
         using IFile copy = files.Open("/data/member/wal/0.wal", OpenMode.Create);
-        Assert.Contains("has data", _joining[late].Describe().Obstacle);
+        Assert.Contains("has data", _joining[late].Founder.Describe().Obstacle);
         _cluster[1].Start();
         files.CreateDurableDirectory("/data/member/snap");
         files.Open("/data/member/snap/db", OpenMode.Create).Dispose();
         _cluster.RunFor(s_long);
         Assert.False(start.IsCompleted);
-        Assert.Contains("Restart this member", _joining[late].Describe().Problem);
+        Assert.Contains("Restart this member", _joining[late].Founder.Describe().Problem);
 
         written = DateTimeOffset.UnixEpoch;
         for (int second = 0; second < 20; second++)

@@ -8,7 +8,7 @@ internal sealed class RecordedPorts : IWaitingPorts
     /// <summary>Null if the member has never begun to wait.</summary>
     public bool? WaitsAsSpare { get; private set; }
 
-    public Task WaitAsync(Joiner joiner, bool isSpare)
+    public Task WaitAsync(Founder founder, bool isSpare)
     {
         WaitsAsSpare = isSpare;
         return Task.CompletedTask;

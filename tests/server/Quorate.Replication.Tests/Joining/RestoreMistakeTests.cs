@@ -276,7 +276,7 @@ public sealed class RestoreMistakeTests
         _cluster.Until(() =>
         {
             Assert.All(_cluster.Machines, machine =>
-                Assert.DoesNotMatch("(?i)restart|recover", _joining[machine].Describe().Problem ?? ""));
+                Assert.DoesNotMatch("(?i)restart|recover", _joining[machine].Founder.Describe().Problem ?? ""));
             return starts.All(start => start.IsCompleted);
         });
     }

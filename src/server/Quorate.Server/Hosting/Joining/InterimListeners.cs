@@ -40,10 +40,10 @@ internal sealed class InterimListeners(EtcdOptions options, HttpListeners listen
     private TlsAcceptor Gate => field ??= new(tls, TlsPort.Client, checksAddress: false, log) { RefusesHttp2 = true };
 
     /// <summary>Answers on the client and metrics ports for a member that waits for its cluster or its data.</summary>
-    /// <param name="joiner">Null if the member waits to bootstrap its cluster.</param>
-    public async Task AwaitClusterAsync(Joiner? joiner, bool isSpare)
+    /// <param name="founder">Null if the member waits to bootstrap its cluster.</param>
+    public async Task AwaitClusterAsync(Founder? founder, bool isSpare)
     {
-        _responder = _responder with { Joiner = joiner, IsSpare = isSpare, Bootstraps = joiner is null };
+        _responder = _responder with { Founder = founder, IsSpare = isSpare, Bootstraps = founder is null };
         if (!IsOpen && options.Monitoring.ListenMetricsUrls.Value is { Count: > 0 } metricsUrls)
         {
             _metrics = await StartAsync(metricsUrls, context => _responder.AnswerProbeAsync(context)).ConfigureAwait(false);
@@ -68,7 +68,7 @@ internal sealed class InterimListeners(EtcdOptions options, HttpListeners listen
     /// <summary>Answers on the client ports for a member that was removed, and still runs.</summary>
     public Task AwaitExitAsync()
     {
-        _responder = _responder with { Joiner = null, IsSpare = false, Bootstraps = false };
+        _responder = _responder with { Founder = null, IsSpare = false, Bootstraps = false };
         return OpenAsync();
     }
 

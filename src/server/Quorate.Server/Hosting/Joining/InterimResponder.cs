@@ -15,7 +15,7 @@ namespace Quorate.Server.Hosting.Joining;
 internal sealed record InterimResponder(string Name, TlsFiles Tls)
 {
     /// <summary>Null if the member does not wait to join a cluster, but was removed from one or waits to bootstrap one.</summary>
-    public Joiner? Joiner { get; init; }
+    public Founder? Founder { get; init; }
 
     public bool Bootstraps { get; init; }
 
@@ -24,14 +24,14 @@ internal sealed record InterimResponder(string Name, TlsFiles Tls)
     /// <summary>Serves /metrics once the member runs; null before that.</summary>
     public RequestDelegate? Metrics { get; init; }
 
-    /// <summary>What a member without a <see cref="Joiner"/> says of itself. No cluster may be founded with it.</summary>
+    /// <summary>What a member without a <see cref="Founder"/> says of itself. No cluster may be founded with it.</summary>
     private WaitingMember Unjoined => new(Name, "", [], StaysLearner: false,
         Bootstraps ? "waits to bootstrap its cluster, and its log says why" : "was removed from its cluster")
     {
         MayHaveData = true,
     };
 
-    private string Reason => Joiner is null ? $"this member {Unjoined.Obstacle}" : "this member waits to join its cluster";
+    private string Reason => Founder is null ? $"this member {Unjoined.Obstacle}" : "this member waits to join its cluster";
 
     /// <summary>Responds at a client port.</summary>
     public async Task AnswerAsync(HttpContext context)
@@ -92,10 +92,10 @@ internal sealed record InterimResponder(string Name, TlsFiles Tls)
 
         if (request.Method == HttpMethods.Get)
         {
-            return (StatusCodes.Status200OK, (Joiner?.Describe() ?? Unjoined).ToJson());
+            return (StatusCodes.Status200OK, (Founder?.Describe() ?? Unjoined).ToJson());
         }
 
-        if (Joiner is null)
+        if (Founder is null)
         {
             return (StatusCodes.Status400BadRequest, Reason);
         }
@@ -119,7 +119,7 @@ internal sealed record InterimResponder(string Name, TlsFiles Tls)
 
         try
         {
-            int voters = await Joiner.FoundAsync(run, size).ConfigureAwait(false);
+            int voters = await Founder.FoundAsync(run, size).ConfigureAwait(false);
             return (StatusCodes.Status200OK, voters.ToString(CultureInfo.InvariantCulture));
         }
         catch (EtcdException refusal)
