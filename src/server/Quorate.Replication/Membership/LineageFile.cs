@@ -5,8 +5,8 @@ namespace Quorate.Replication.Membership;
 
 /// <summary>
 /// The file <c>member/history</c>. Its five lines are the lineage, a remedy, an error, the lineage's ancestors, and a checksum.
-/// The remedy and the error are empty unless the member is fenced, which means that it must not start. Releases before 0.6.0 read
-/// only the first three lines, and write one, two or three.
+/// The remedy and the error are empty unless the member is fenced, which means that it must not start. A fence also has
+/// <see cref="FenceMark"/> before its remedy and as a sixth line. Releases before 0.6.0 wrote one, two or three lines.
 /// </summary>
 /// <param name="memberDirectory">The directory <c>member</c> in the data directory.</param>
 internal sealed class LineageFile(IFileSystem files, string memberDirectory)
@@ -14,10 +14,16 @@ internal sealed class LineageFile(IFileSystem files, string memberDirectory)
     private const string ChecksumLabel = "crc32c ";
 
     /// <summary>
-    /// Phrases by which a fence is recognized in a damaged file. The text of every fence contains at least two of them, so one is
-    /// likely to survive, while arbitrary garbage is not taken for a fence.
+    /// Tells a damaged fence from arbitrary garbage. It is written twice, so that one copy survives if either end of the file is
+    /// lost. Earlier releases take the first copy for a part of the remedy, and ignore the second.
     /// </summary>
-    private static readonly string[] s_wordsOfFences =
+    private const string FenceMark = "[fenced]";
+
+    /// <summary>
+    /// Releases up to 0.11.0 wrote no mark, but each of their fences has at least two of these phrases. The list describes those
+    /// files, and does not follow the wording of today's errors.
+    /// </summary>
+    private static readonly string[] s_wordsOfOldFences =
         ["--force-new-cluster", "`etcdutl recover", "`etcdctl member", "second cluster", "lineage mismatch", "superseded by"];
 
     private readonly MarkerFile _file = new(files, memberDirectory, "history");
@@ -41,13 +47,14 @@ internal sealed class LineageFile(IFileSystem files, string memberDirectory)
     /// <summary>
     /// Returns the stored fence: the remedy, and the error that says why the member must not start. Returns null if there is no
     /// fence. The error is null in files of release 0.3.0, which stored only the remedy. If the file is damaged but still has
-    /// words of a fence, a general remedy and error are returned.
+    /// a sign of a fence, a general remedy and error are returned.
     /// </summary>
     public (string Advice, string? Error)? ReadFence() => _file.Read() switch
     {
-        [_, { Length: > 0 } advice, .. var rest] lines when IsIntact(lines) => (advice, rest.FirstOrDefault()),
-        var lines when lines.Any(IsOfFence) => ("replace this member. If it has the only copy of the data, see "
-            + "`etcdutl recover --help`", $"{_file.Path} is damaged, and has a part of a reason why this member must not run"),
+        [_, { Length: > 0 } advice, .. var rest] lines when IsIntact(lines) => (WithoutMark(advice), rest.FirstOrDefault()),
+        var lines when lines.Any(line => HasMark(line) || HasOldWords(line)) => (
+            "replace this member. If it has the only copy of the data, see `etcdutl recover --help`",
+            $"{_file.Path} is damaged, and has a part of a reason why this member must not run"),
         _ => null,
     };
 
@@ -57,18 +64,28 @@ internal sealed class LineageFile(IFileSystem files, string memberDirectory)
     /// <param name="lineage">Null for a member without a lineage.</param>
     public void Write(Lineage? lineage, string advice = "", string error = "")
     {
-        string[] lines = [$"{lineage}", advice, error, $"{lineage?.AncestorsText}"];
+        bool isFence = advice.Length > 0;
+        string[] lines = [$"{lineage}", isFence ? $"{FenceMark} {advice}" : "", error, $"{lineage?.AncestorsText}"];
         lines = Array.ConvertAll(lines, line => line.ReplaceLineEndings(" ").Trim());
-        _file.Write([.. lines, ChecksumOf(lines)]);
+        string[] end = isFence ? [FenceMark] : [];
+        _file.Write([.. lines, ChecksumOf(lines), .. end]);
     }
 
-    private static bool IsOfFence(string line) => s_wordsOfFences.Any(words => line.Contains(words, StringComparison.Ordinal));
+    private static bool HasMark(string line) => line.Contains(FenceMark, StringComparison.Ordinal);
+
+    private static string WithoutMark(string advice) =>
+        advice.StartsWith(FenceMark, StringComparison.Ordinal) ? advice[FenceMark.Length..].TrimStart() : advice;
+
+    private static bool HasOldWords(string line) =>
+        s_wordsOfOldFences.Any(words => line.Contains(words, StringComparison.Ordinal));
 
     private static bool IsIntact(string[] lines) => lines switch
     {
         [_, _, _, _, var checksum, ..] => checksum == ChecksumOf(lines[..4]),
         [{ Length: > 0 } first, ..] when Lineage.Parse(first) is null => false,
-        _ => lines.Length < 2 || IsOfFence(lines[1]),
+
+        // Only a release before 0.6.0 wrote a fence without a checksum.
+        _ => lines.Length < 2 || (HasOldWords(lines[1]) && !HasMark(lines[1])),
     };
 
     private static string ChecksumOf(string[] lines) =>

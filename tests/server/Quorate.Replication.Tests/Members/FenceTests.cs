@@ -106,21 +106,6 @@ public sealed class FenceTests
         Assert.Null(history.Read());
     }
 
-    /// <summary>Earlier releases take any second line for the remedy of a fence, and the third one for its error.</summary>
-    [Theory]
-    [InlineData("", "")]
-    [InlineData("the remedy", "the error")]
-    public void The_first_three_lines_are_those_that_earlier_releases_read(string advice, string error)
-    {
-        IFileSystem files = new SimulatedDisk(1).Mount();
-        LineageFile file = new MemberMarkerFiles(files, "/data").Lineage;
-        file.Write(Lineage.Parse("restored-5-a", "b c"), advice, error);
-
-        Assert.Equal(["restored-5-a", advice, error], new MarkerFile(files, "/data/member", "history").Read()[..3]);
-        Assert.Equal([11UL, 12UL], file.Read()!.Ancestors);
-        Assert.Equal(advice, file.ReadFence()?.Advice ?? "");
-    }
-
     [Theory]
     [InlineData(2, false)]
     [InlineData(3, true)]
