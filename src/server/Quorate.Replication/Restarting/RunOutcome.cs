@@ -1,7 +1,7 @@
 namespace Quorate.Replication.Restarting;
 
 /// <summary>How one attempt to run a member has ended.</summary>
-internal abstract record RunOutcome
+internal closed record RunOutcome
 {
     /// <summary>The member serves, and its host is responsible for stopping it.</summary>
     public sealed record Serve : RunOutcome;

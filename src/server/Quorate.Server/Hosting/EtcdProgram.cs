@@ -1,4 +1,5 @@
 using System.Collections;
+using System.Diagnostics;
 using System.Net.Sockets;
 using System.Runtime.ExceptionServices;
 using System.Runtime.InteropServices;
@@ -169,27 +170,48 @@ internal static partial class EtcdProgram
             outcome = new RunOutcome.Fail(error);
         }
 
-        switch (outcome)
+        return outcome switch
         {
-            case RunOutcome.Serve:
-                PosixSignal received = await signalled.Task.ConfigureAwait(false);
-                log.Info("received signal; shutting down",
-                    ("signal", received == PosixSignal.SIGTERM ? "terminated" : "interrupt"));
-                await starter.Server!.StopAsync().ConfigureAwait(false);
-                return EndBySignal(received, log);
-            case RunOutcome.Retire { StartError: not null }:
-                // systemd takes an exit before the notification for a failure, even with the code 0, and would start it again.
-                SystemdNotifier.Notify(log);
-                return 0;
-            case RunOutcome.Retire:
-                return 0;
-            case RunOutcome.Fail { StartError: { } error }:
-                LogFailedStart(error, options, log);
-                return Failed;
-            default:
-                log.Fatal("server error", Explain(await starter.Server!.Stopped.ConfigureAwait(false), starter.Server.Failure));
-                return Failed;
+            RunOutcome.Serve => await StopAtSignalAsync(starter.Server!, signalled.Task, log).ConfigureAwait(false),
+            RunOutcome.Retire retired => ReportRetirement(retired, log),
+            RunOutcome.Fail failed => await ReportFailureAsync(failed, starter.Server, options, log).ConfigureAwait(false),
+            RunOutcome.Retry => throw new UnreachableException("the runner makes the retries"),
+        };
+    }
+
+    private static async Task<int> StopAtSignalAsync(EtcdServer server, Task<PosixSignal> signalled, EtcdLog log)
+    {
+        PosixSignal received = await signalled.ConfigureAwait(false);
+        log.Info("received signal; shutting down", ("signal", received == PosixSignal.SIGTERM ? "terminated" : "interrupt"));
+        await server.StopAsync().ConfigureAwait(false);
+        return EndBySignal(received, log);
+    }
+
+    private static int ReportRetirement(RunOutcome.Retire outcome, EtcdLog log)
+    {
+        if (outcome.StartError is not null)
+        {
+            // systemd takes an exit before the notification for a failure, even with the code 0, and would start it again.
+            SystemdNotifier.Notify(log);
         }
+
+        return 0;
+    }
+
+    /// <param name="server">Null if the member has not served.</param>
+    private static async Task<int> ReportFailureAsync(RunOutcome.Fail outcome, EtcdServer? server, EtcdOptions options,
+        EtcdLog log)
+    {
+        if (outcome.StartError is { } error)
+        {
+            LogFailedStart(error, options, log);
+        }
+        else
+        {
+            log.Fatal("server error", Explain(await server!.Stopped.ConfigureAwait(false), server.Failure));
+        }
+
+        return Failed;
     }
 
     /// <summary>Returns true when the server has ended by itself and is closed, or false at a stop signal.</summary>

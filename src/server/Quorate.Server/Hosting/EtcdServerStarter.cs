@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Runtime.ExceptionServices;
 using Quorate.Auth;
 using Quorate.Diagnostics.Logging;
@@ -69,7 +70,14 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         _isEmbedded = true;
         RunOutcome outcome = await RunAsync(() => AttemptAsync(cancellation), () => Task.FromResult(false), cancellation)
             .ConfigureAwait(false);
-        if (((outcome as RunOutcome.Fail)?.StartError ?? (outcome as RunOutcome.Retire)?.StartError) is { } error)
+        Exception? error = outcome switch
+        {
+            RunOutcome.Serve => null,
+            RunOutcome.Retire retired => retired.StartError,
+            RunOutcome.Fail failed => failed.StartError,
+            RunOutcome.Retry => throw new UnreachableException("the runner makes the retries"),
+        };
+        if (error is not null)
         {
             ExceptionDispatchInfo.Throw(error);
         }

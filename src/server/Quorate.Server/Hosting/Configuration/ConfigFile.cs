@@ -174,7 +174,7 @@ internal sealed class ConfigFile
     {
         YamlValue.Scalar { IsNull: false } scalar => BooleanText(scalar) ?? scalar.Text,
         YamlValue.Sequence list => string.Join(',', list.Items.OfType<YamlValue.Scalar>().Select(item => item.Text)),
-        _ => "",
+        YamlValue.Scalar or YamlValue.Mapping => "",
     };
 
     /// <summary>Warns of a key that has no effect, with a hint if a similar one exists.</summary>

@@ -1,7 +1,7 @@
 namespace Quorate.Server.Hosting.Configuration;
 
 /// <summary>A value in a YAML file: a scalar, a sequence or a mapping.</summary>
-internal abstract record YamlValue
+internal closed record YamlValue
 {
     /// <summary>The number of the line where the value begins, starting at 1.</summary>
     public int Line { get; init; }
