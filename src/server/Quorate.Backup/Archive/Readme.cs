@@ -28,25 +28,14 @@ internal static class Readme
     public static IEnumerable<string> FindDamaged(IBackupStore store) =>
         store.ListTop().Where(name => StoredFileNames.IsReadme(name) && !IsWhole(store, name));
 
-    /// <summary>
-    /// Writes "README.txt" if it is missing, and removes "README", as version 0.2.0 named the file. That version refuses a folder
-    /// without "README", and must be kept out: it overlooks files of the newer format, so it would restore an old state as the
-    /// latest, and delete series as empty. Version 0.3.0 does not need the old file.
-    /// </summary>
+    /// <summary>Writes "README.txt" if it is missing.</summary>
     public static void Write(IBackupStore store)
     {
-        IReadOnlyList<string> names = store.ListTop();
-        if (!names.Contains(StoredFileNames.Readme))
+        if (!store.ListTop().Contains(StoredFileNames.Readme))
         {
             using AtomicFileWriter file = store.Create(StoredFileNames.Readme);
             file.Write(Encoding.UTF8.GetBytes(Text));
             file.Complete();
-        }
-
-        if (names.Contains(StoredFileNames.OldReadme))
-        {
-            // Ignore a failure, so that the backup also works in a store that forbids deletions.
-            FolderOperations.TryCleanUp(() => store.Delete(StoredFileNames.OldReadme));
         }
     }
 

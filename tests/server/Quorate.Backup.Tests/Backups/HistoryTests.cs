@@ -221,9 +221,6 @@ public sealed class HistoryTests
         Assert.Equal("history-0001", Assert.Single(member.Catalog.Histories).Name);
         Assert.Equal(("a=1 leased=1", "b=2 c=3 leased=1"), (member.KeysAt(then), member.KeysAt(new())));
         Assert.Matches(": whole\\s+revision 6 has the cluster's hash", member.Verify().Findings);
-
-        // Version 0.2.0 cannot read the new files, and refuses a folder without this one.
-        Assert.True(old.Remove("README") && !member.Store.Files.ContainsKey("README"));
         Assert.All(old, file => Assert.Equal(file.Value, member.Store.Files[file.Key]));
     }
 }
