@@ -270,6 +270,7 @@ public sealed class CallMemoryTests : CallTestBase
     }
 
     [Theory]
+    [InlineData(0, 0, true)]
     [InlineData(1, 0, true)]
     [InlineData(3000, 1, true)]
     [InlineData(200_000, 1, true)]

@@ -119,9 +119,7 @@ internal sealed class CompressedBody : IOutgoingBody, IDisposable
         }
 
         bool isKept = TryKeep(output);
-
-        // GZipStream writes nothing for an empty message, which is not valid gzip. So mark such a message as uncompressed.
-        MessagePrefix.Write(_prefix, _bytes.Length, isCompressed: _bytes.Length > 0);
+        MessagePrefix.Write(_prefix, _bytes.Length, isCompressed: true);
         return isKept;
     }
 
