@@ -6,7 +6,7 @@ namespace Quorate.Protocol.Transport.NameResolution;
 
 /// <summary>
 /// The settings in /etc/resolv.conf (see resolv.conf(5)): name servers, timeout, attempts and search domains. They are
-/// needed because .NET has no method to query SRV records.
+/// needed to query SRV records, because .NET's <c>DnsResolver</c> has no search domains and no timeouts.
 /// </summary>
 internal sealed class ResolverSettings
 {
