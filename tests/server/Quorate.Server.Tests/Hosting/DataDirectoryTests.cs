@@ -51,6 +51,30 @@ public sealed class DataDirectoryTests : IDisposable
     }
 
     [Fact]
+    public async Task A_member_continues_from_a_disk_that_is_mounted_while_its_host_prepares_the_start()
+    {
+        string disk = Path.Join(_directory.FullName, "disk"), data = Path.Join(_directory.FullName, "data");
+        await RunAsync(disk, () => { });
+        string lineage = File.ReadAllText($"{disk}/member/history");
+
+        await RunAsync(data, () => Directory.Move(disk, data));
+
+        Assert.Equal(lineage, File.ReadAllText($"{data}/member/history"));
+
+        static async Task RunAsync(string path, Action portsBound)
+        {
+            var options = new EtcdServerOptions
+            {
+                DataDirectory = path,
+                ListenClientUrls = ["http://127.0.0.1:0"],
+                ListenPeerUrls = ["http://127.0.0.1:0"],
+            };
+            await using EtcdServer server =
+                await EtcdServer.StartAsync(options, _ => Task.Run(portsBound), TestContext.Current.CancellationToken);
+        }
+    }
+
+    [Fact]
     public void A_member_does_not_start_empty_if_only_a_flag_beside_its_configuration_file_names_its_data()
     {
         string file = Path.Join(_directory.FullName, "etcd.yml");
