@@ -120,6 +120,18 @@ internal sealed class SpareLearnerData(IFileSystem files, string dataDirectory, 
         }
     }
 
+    /// <summary>
+    /// Removes the mark of a deletion or move from the directory of a new member, whose data a later start would otherwise
+    /// discard. The mark can remain if its disk was mounted late, or if this start has no --join.
+    /// </summary>
+    public void ForgetDiscarding()
+    {
+        if (_record.Spare.Read() is [Discarded or Moving, ..])
+        {
+            _record.Spare.Delete();
+        }
+    }
+
     /// <summary>Deletes the files of the write-ahead log, but no other files that the directory of --wal-dir may hold.</summary>
     public void DeleteLog() => Clear(logDirectory, IsLog, target: null);
 

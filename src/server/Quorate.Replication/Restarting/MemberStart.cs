@@ -89,7 +89,9 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
 
         ClusterMember own = cluster.Members.First(member =>
             kind == StartKind.Enrol ? member.IsAtAnyOf(options.PeerUrls) : member.Name == options.Name);
-        return Finish(kind, directory, directory.Create(cluster, own.Id), cluster, options);
+        BootstrapResult created = directory.Create(cluster, own.Id);
+        SpareLearnerData.In(options).ForgetDiscarding();
+        return Finish(kind, directory, created, cluster, options);
     }
 
     /// <summary>

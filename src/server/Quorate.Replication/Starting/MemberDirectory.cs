@@ -83,6 +83,13 @@ internal sealed class MemberDirectory(MemberOptions options, MemberLogger log, C
     /// </summary>
     public BootstrapResult Create(RemoteCluster cluster, ulong id)
     {
+        // The start has waited for other members since it found no log, and a disk may have been mounted meanwhile.
+        if (WriteAheadLog.Exists(_files, options.LogDirectory))
+        {
+            throw new BootstrapException(
+                $"a log has appeared in {options.LogDirectory} during this start; start again when its data is complete");
+        }
+
         _backend = _database.OpenFirst();
         RecordForceFlag();
         _lineage.Write(cluster.Lineage);
