@@ -365,10 +365,12 @@ public class EtcdCache : IAsyncDisposable
             RangeResult page;
             try
             {
-                page = await client.RangeAsync(rest, new RangeOptions { Limit = limit, Revision = revision }, cancellation)
+                var options = new RangeOptions { Limit = limit, Revision = revision };
+                page = await client.AtAllowedRateAsync(() => client.RangeAsync(rest, options, cancellation), cancellation)
                     .ConfigureAwait(false);
             }
-            catch (EtcdException error) when (limit > 1 && error is { Code: StatusCode.ResourceExhausted, IsTransient: false })
+            catch (EtcdException error) when (limit > 1 && error is
+                { Code: StatusCode.ResourceExhausted, IsTransient: false, Kind: not EtcdErrorKind.LimitExceeded })
             {
                 // The page is larger than the client may receive or the member may send, so ask for half as many pairs.
                 limit /= 2;

@@ -72,6 +72,7 @@ public partial class EtcdClient
 
     /// <summary>
     /// Reads a range of any size in the order of its keys, with one call for each page. All pages show the same revision.
+    /// It waits while the user is above its limit of read bytes per second.
     /// </summary>
     /// <param name="pageSize">The number of pairs to read with one call.</param>
     /// <param name="revision">The revision to read; 0 for the current one.</param>
@@ -81,7 +82,8 @@ public partial class EtcdClient
     {
         for (KeyRange rest = range; ;)
         {
-            RangeResult page = await RangeAsync(rest, new RangeOptions { Limit = pageSize, Revision = revision }, cancellation)
+            var options = new RangeOptions { Limit = pageSize, Revision = revision };
+            RangeResult page = await AtAllowedRateAsync(() => RangeAsync(rest, options, cancellation), cancellation)
                 .ConfigureAwait(false);
             foreach (EtcdPair pair in page.Pairs)
             {

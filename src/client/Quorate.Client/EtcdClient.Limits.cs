@@ -9,9 +9,14 @@ namespace Quorate.Client;
 /// </summary>
 public partial class EtcdClient
 {
+    /// <summary>A long wait is cut into such pauses, because the limit may be raised, or another member may have room.</summary>
+    private static readonly TimeSpan s_longestRatePause = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan s_shortestRatePause = TimeSpan.FromMilliseconds(10);
+
     /// <summary>
     /// Sets a limit; this needs the root role. A call that would exceed the limit then fails with
-    /// <see cref="EtcdErrorKind.LimitExceeded"/>, and the client does not repeat it.
+    /// <see cref="EtcdErrorKind.LimitExceeded"/>, and the client does not repeat it. Only caches, waiting locks and
+    /// <c>ReadAllAsync</c> wait for a rate limit; others can use <see cref="EtcdException.RetryAfter"/>.
     /// </summary>
     /// <param name="subject">The name of an existing user, or a prefix of keys, depending on the kind.</param>
     /// <param name="max">0 or more. It may be below the current usage; nothing is deleted because of that.</param>
@@ -46,6 +51,26 @@ public partial class EtcdClient
     /// </summary>
     public virtual Task<IReadOnlyList<LimitInfo>> ListLimitsAsync(CancellationToken cancellation = default) =>
         CallLimitsAsync((limits, options) => limits.LimitListAsync(new LimitRequest(), options), isRead: true, cancellation);
+
+    /// <summary>
+    /// Makes a call of a bulk job, and repeats it for as long as a rate limit refuses it. That is safe for writes too, because
+    /// such a refusal has no effect.
+    /// </summary>
+    internal async Task<T> AtAllowedRateAsync<T>(Func<Task<T>> call, CancellationToken cancellation)
+    {
+        while (true)
+        {
+            try
+            {
+                return await call().ConfigureAwait(false);
+            }
+            catch (EtcdException error) when (error.RetryAfter is { } wait)
+            {
+                var pause = new TimeSpan(Math.Clamp(wait.Ticks, s_shortestRatePause.Ticks, s_longestRatePause.Ticks));
+                await Task.Delay(pause, Options.TimeProvider, cancellation).ConfigureAwait(false);
+            }
+        }
+    }
 
     private static LimitRequest LimitRequestOf(LimitKind kind, EtcdBytes subject) =>
         new() { Limits = { new Limit { Kind = (Limit.Types.Kind)kind, Subject = subject.Wire } } };

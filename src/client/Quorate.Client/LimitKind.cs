@@ -1,6 +1,6 @@
 namespace Quorate.Client;
 
-/// <summary>What a limit restricts. The first three belong to a user, the last two to a prefix of keys.</summary>
+/// <summary>What a limit restricts. <c>Bytes</c> and <c>Keys</c> belong to a prefix of keys, the others to a user.</summary>
 public enum LimitKind
 {
     /// <summary>The puts and lease grants of a user in a second, on each member.</summary>
@@ -20,4 +20,10 @@ public enum LimitKind
 
     /// <summary>The keys that exist under a prefix.</summary>
     Keys = 5,
+
+    /// <summary>
+    /// The bytes of the pairs that ranges and transactions return to a user in a second, on each member. It never refuses a write,
+    /// or a read of at most one pair under 4 KiB.
+    /// </summary>
+    ReadBytesPerSecond = 6,
 }

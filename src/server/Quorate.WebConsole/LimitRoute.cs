@@ -1,3 +1,4 @@
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using Quorate.Admin.Observing;
 using Quorate.Protocol.Tenants;
@@ -12,8 +13,7 @@ internal static class LimitRoute
         LimitReport report = await LimitReport.ReadAsync(call.Client, new LimitRequest(), call.Cancellation);
         IEnumerable<JsonObject> limits = report.Merged.Limits.Select(limit => new JsonObject
         {
-            ["kind"] = limit.Kind == Limit.Types.Kind.WritesPerSecond ? "writes per second"
-                : limit.Kind.ToString().ToLowerInvariant(),
+            ["kind"] = JsonNamingPolicy.KebabCaseLower.ConvertName(limit.Kind.ToString()).Replace('-', ' '),
             ["subject"] = limit.Subject.ToBase64(),
             ["max"] = limit.Max,
             ["used"] = limit.Used,

@@ -9,15 +9,6 @@ public static class EtcdErrors
 {
     internal const string SpaceWaitText = "the member waits for free disk space";
 
-    /// <summary>
-    /// The last words of the error for an exceeded rate limit. Clients need to recognise that error, because unlike with the
-    /// other limits, the same call may succeed a moment later.
-    /// </summary>
-    internal const string RateUnit = "writes per second";
-
-    /// <summary>The start of the message of <c>LimitExceeded</c>. A member adds a colon and a description of the limit.</summary>
-    private const string LimitText = "etcdserver: limit exceeded";
-
     /// <summary>The start of the message of <c>MemberDiverged</c>. A member adds a colon and the details.</summary>
     private const string DivergedText = "etcdserver: member has diverged";
 
@@ -302,7 +293,7 @@ public static class EtcdErrors
         "etcdserver: context deadline exceeded");
 
     /// <inheritdoc cref="EtcdErrorKind.LimitExceeded"/>
-    public static EtcdException LimitExceeded => new(StatusCode.ResourceExhausted, LimitText);
+    public static EtcdException LimitExceeded => new(StatusCode.ResourceExhausted, LimitErrorText.Start);
 
     /// <inheritdoc cref="EtcdErrorKind.MemberDiverged"/>
     public static EtcdException MemberDiverged => new(StatusCode.Unavailable, DivergedText);
@@ -317,18 +308,11 @@ public static class EtcdErrors
     public static EtcdErrorKind KindOf(string? text) => text switch
     {
         null => default,
-        _ when text.StartsWith(LimitText + ":", StringComparison.Ordinal) => EtcdErrorKind.LimitExceeded,
+        _ when text.StartsWith(LimitErrorText.Start + ":", StringComparison.Ordinal) => EtcdErrorKind.LimitExceeded,
         _ when text.StartsWith(DivergedText + ":", StringComparison.Ordinal) => EtcdErrorKind.MemberDiverged,
         _ when IsAboutMessageSize(text) => EtcdErrorKind.MessageIsTooLarge,
         _ => s_kinds.GetValueOrDefault(text),
     };
-
-    /// <summary>
-    /// Whether a member's answer is <see cref="LimitExceeded"/> because of a user's rate of writes. As for <see cref="KindOf"/>,
-    /// the client has only the text to tell that.
-    /// </summary>
-    internal static bool IsRateLimit(EtcdException error) =>
-        error.Kind == EtcdErrorKind.LimitExceeded && error.Message.EndsWith(RateUnit, StringComparison.Ordinal);
 
     /// <summary>
     /// Whether a follower has refused a call, without any effect, because it waits for free disk space. It reports that as "no

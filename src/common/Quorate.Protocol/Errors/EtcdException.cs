@@ -43,6 +43,12 @@ public class EtcdException(StatusCode code, string message, Exception? innerExce
     /// </summary>
     public string? Advice { get; init; }
 
+    /// <summary>
+    /// If a limit of writes or read bytes per second has refused the call, the time after which that member has room for it,
+    /// unless other calls of the user take the room first. It is null for all other errors, and for a limit of 0.
+    /// </summary>
+    public TimeSpan? RetryAfter => LimitErrorText.WaitOf(Detail);
+
     /// <summary>The gRPC trailer in which a member sends <see cref="Advice"/>, as UTF-8.</summary>
     public const string AdviceTrailer = "quorate-advice-bin";
 

@@ -14,6 +14,35 @@ const SHRINK_FACTOR = 16;
 
 const RESOURCE_EXHAUSTED = 8;
 
+/** A long wait for a rate limit is cut into such pauses, because the limit may be raised, or the scan cancelled. */
+const LONGEST_PAUSE_MS = 2000;
+
+/** @param {unknown} error */
+const isTooLarge = (error) =>
+  error instanceof ApiError && error.code === RESOURCE_EXHAUSTED && !error.message.startsWith('etcdserver: limit exceeded');
+
+/**
+ * Repeats a read for as long as a rate limit refuses it.
+ *
+ * @template T
+ * @param {() => Promise<T>} read
+ * @returns {Promise<T>}
+ */
+async function atAllowedRate(read) {
+  for (;;) {
+    try {
+      return await read();
+    } catch (error) {
+      const wait = error instanceof ApiError && /^etcdserver: limit exceeded: try again in ([\d.]+)s/.exec(error.message);
+      if (!wait) {
+        throw error;
+      }
+
+      await new Promise((resolve) => setTimeout(resolve, Math.min(1000 * Number(wait[1]), LONGEST_PAUSE_MS)));
+    }
+  }
+}
+
 /**
  * Reads the keys with a prefix and their values at one revision, with one request at a time.
  *
@@ -30,11 +59,9 @@ export async function* scan(prefix, revision, signal) {
   let suspect = 0;
   while (!pages.isDone) {
     const maxBytes = limit > 1 ? MOST_RESPONSE_BYTES : Infinity;
-    const page = await pages
-      .read({ limit, revision, maxBytes, signal })
-      .catch((error) =>
-        error instanceof ApiError && error.code === RESOURCE_EXHAUSTED && limit > 1 ? null : Promise.reject(error),
-      );
+    const page = await atAllowedRate(() => pages.read({ limit, revision, maxBytes, signal })).catch((error) =>
+      isTooLarge(error) && limit > 1 ? null : Promise.reject(error),
+    );
     if (!page) {
       [suspect, limit] = [Math.max(suspect, limit), Math.ceil(limit / SHRINK_FACTOR)];
       continue;

@@ -8,7 +8,7 @@ import { LiveTable } from '../parts/table.js';
 /** @typedef {{ kind: string, subject: string, max: number, used: number, refusals: number }} Limit */
 
 /** @type {(limit: Limit, amount: number) => string} */
-const amountOf = ({ kind }, amount) => (kind === 'bytes' ? size(amount) : amount.toLocaleString('en'));
+const amountOf = ({ kind }, amount) => (kind.includes('bytes') ? size(amount) : amount.toLocaleString('en'));
 
 /** @param {Limit} limit */
 function share({ used, max }) {

@@ -175,9 +175,9 @@ internal sealed class AccessFileParser(JsonTokenReader json)
     private long ReadMaximum(string field, LimitKind kind)
     {
         string text = json.Next() is JsonTokenType.Number or JsonTokenType.String ? json.Text : "";
-        if (kind == LimitKind.Bytes)
+        if (kind is LimitKind.Bytes or LimitKind.ReadBytesPerSecond)
         {
-            return SizeParser.Parse(text) ?? throw json.Invalid("\"bytes\" needs a size such as 4096, \"1.5GB\" or \"64MiB\"");
+            return SizeParser.Parse(text) ?? throw json.Invalid($"\"{field}\" needs a size such as 4096, \"1.5GB\" or \"64MiB\"");
         }
 
         return long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out long max) ? max

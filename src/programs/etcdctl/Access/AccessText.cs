@@ -27,6 +27,7 @@ internal static class AccessText
 
     /// <summary>Returns the exact maximum of a limit. A size has a unit if it is a multiple of one.</summary>
     public static string Of(LimitKind kind, long max) =>
-        kind == LimitKind.Bytes && max > 0 && Array.Find(s_units, unit => max % unit.Bytes == 0) is (not null, _) exact
+        kind is LimitKind.Bytes or LimitKind.ReadBytesPerSecond
+        && max > 0 && Array.Find(s_units, unit => max % unit.Bytes == 0) is (not null, _) exact
             ? $"{max / exact.Bytes}{exact.Name}" : $"{max}";
 }

@@ -65,8 +65,8 @@ internal sealed class ElectionListener(EtcdClient client, byte[] name, Action<Ra
             SortTarget = RangeRequest.Types.SortTarget.Create,
             SortOrder = RangeRequest.Types.SortOrder.Ascend,
         };
-        RangeResponse read = await client.CallAsync((calls, options) => new KV.KVClient(calls).RangeAsync(all, options),
-            isRead: true, cancellation).ConfigureAwait(false);
+        RangeResponse read = await client.AtAllowedRateAsync(
+            () => client.CallAsync(all, EtcdClient.StartRange, isRead: true, cancellation), cancellation).ConfigureAwait(false);
         OrderedDictionary<ByteString, KeyValue> oldestFirst = new(read.Kvs.Select(pair => KeyValuePair.Create(pair.Key, pair)));
         _seen = _seen > 0 ? _seen : read.Header.Revision;
         Report(read.Header, oldestFirst.Values.FirstOrDefault());

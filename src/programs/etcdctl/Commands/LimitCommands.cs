@@ -16,6 +16,9 @@ internal static class LimitCommands
 {
     private static readonly Flag<string> s_writesPerSecond = Flag.Text("writes-per-second", "",
         "Maximum number of puts and lease grants that the user may send to each member per second (user limits only)");
+    private static readonly Flag<string> s_readBytesPerSecond = Flag.Text("read-bytes-per-second", "",
+        "Maximum size of the keys and values that the user may read from each member per second, such as 10MB (user limits "
+        + "only). A read of one key under 4 KiB is never refused");
     private static readonly Flag<string> s_watchers = Flag.Text("watchers", "",
         "Maximum number of watches that the user may have open on each member (user limits only)");
     private static readonly Flag<string> s_leases = Flag.Text("leases", "",
@@ -35,7 +38,7 @@ internal static class LimitCommands
             "Sets resource limits for a user or a key prefix; limits whose flags are omitted stay unchanged. Needs a Quorate "
             + "member; Go etcd enforces no limits. User limits apply only with authentication",
             "etcdctl limit set prefix /team-a/ --bytes=100MB --keys=10000", flags => flags
-                .Add(s_writesPerSecond, s_watchers, s_leases, s_bytes, s_keys),
+                .Add(s_writesPerSecond, s_readBytesPerSecond, s_watchers, s_leases, s_bytes, s_keys),
             SetAsync),
         new("limit get", Subject,
             "Prints the resource limits of a user or a key prefix, and how much of each limit is in use. Needs a Quorate member",
@@ -125,7 +128,7 @@ internal static class LimitCommands
         }
 
         Kind[] kinds = context.Arguments[0] == "user"
-            ? [Kind.WritesPerSecond, Kind.Watchers, Kind.Leases]
+            ? [Kind.WritesPerSecond, Kind.ReadBytesPerSecond, Kind.Watchers, Kind.Leases]
             : [Kind.Bytes, Kind.Keys];
         return [.. kinds.Select(kind => new Limit { Kind = kind, Subject = ByteString.CopyFrom(GoText.ToBytes(name)) })];
     }
@@ -139,10 +142,10 @@ internal static class LimitCommands
 
     private static long MaxOf(Kind kind, string text)
     {
-        if (kind == Kind.Bytes)
+        if (LimitOutput.IsSize(kind))
         {
             return SizeParser.Parse(text) ?? throw CommandException.BadArguments(
-                $"--bytes needs a size such as 4096, 500kB, 1.5GB or 64MiB, not {GoText.Quote(text)}");
+                $"--{LimitOutput.NameOf(kind)} needs a size such as 4096, 500kB, 1.5GB or 64MiB, not {GoText.Quote(text)}");
         }
 
         return long.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out long max) ? max

@@ -88,7 +88,7 @@ internal sealed class Mirror(EtcdClient source, EtcdClient destination, Mirrored
 
     /// <summary>
     /// Puts keys in as few transactions as the destination takes. Its limits may be lower than the defaults, so a refused
-    /// transaction is halved. Only the refusal of a single key is an error.
+    /// transaction is halved. Only the refusal of a single key is an error, or a full prefix, which no smaller transaction cures.
     /// </summary>
     private async Task PutAsync(List<EtcdPair> pairs)
     {
@@ -100,17 +100,19 @@ internal sealed class Mirror(EtcdClient source, EtcdClient destination, Mirrored
             {
                 if (steps.Length > 1)
                 {
-                    await destination.CommitAsync(new EtcdTransaction().Then(steps)).ConfigureAwait(false);
+                    await CommitAsync(steps).ConfigureAwait(false);
                 }
                 else
                 {
-                    await destination.PutAsync(keys.DestinationOf(pairs[done].Key), pairs[done].Value).ConfigureAwait(false);
+                    EtcdPair pair = pairs[done];
+                    await destination.AtAllowedRateAsync(() => destination.PutAsync(keys.DestinationOf(pair.Key), pair.Value),
+                        default).ConfigureAwait(false);
                 }
 
                 done += steps.Length;
                 Interlocked.Add(ref _applied, steps.Length);
             }
-            catch (EtcdException error) when (steps.Length > 1
+            catch (EtcdException error) when (steps.Length > 1 && error.Kind != EtcdErrorKind.LimitExceeded
                 && error.Code is StatusCode.InvalidArgument or StatusCode.ResourceExhausted)
             {
                 _batchSize = steps.Length / 2;
@@ -133,10 +135,13 @@ internal sealed class Mirror(EtcdClient source, EtcdClient destination, Mirrored
 
         foreach (Operation[] steps in operations.Chunk(_mostOperations))
         {
-            await destination.CommitAsync(new EtcdTransaction().Then(steps)).ConfigureAwait(false);
+            await CommitAsync(steps).ConfigureAwait(false);
             Interlocked.Add(ref _applied, steps.Length);
         }
     }
+
+    private Task<TransactionResult> CommitAsync(Operation[] steps) =>
+        destination.AtAllowedRateAsync(() => destination.CommitAsync(new EtcdTransaction().Then(steps)), default);
 
     private void WarnOfLease(EtcdPair pair)
     {

@@ -106,7 +106,8 @@ internal static class MirrorCommand
         else if (revision <= 1)
         {
             var options = new RangeOptions { Limit = 1, KeysOnly = true };
-            long head = (await source.RangeAsync(keys.Range, options).ConfigureAwait(false)).Revision;
+            long head = (await source.AtAllowedRateAsync(() => source.RangeAsync(keys.Range, options), default)
+                .ConfigureAwait(false)).Revision;
             await mirror.CopyAsync(head).ConfigureAwait(false);
             await mirror.WarnOfOtherKeysAsync().ConfigureAwait(false);
             revision = head + 1;

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text.Json;
 using Quorate.CommandLine;
 using Quorate.Protocol.Tenants;
 using Kind = Quorate.Protocol.Tenants.Limit.Types.Kind;
@@ -12,8 +13,10 @@ namespace Quorate.Etcdctl.Output;
 internal static class LimitOutput
 {
     /// <summary>Returns the name of a kind, which is also that of its flag.</summary>
-    public static string NameOf(Kind kind) =>
-        kind == Kind.WritesPerSecond ? "writes-per-second" : kind.ToString().ToLowerInvariant();
+    public static string NameOf(Kind kind) => JsonNamingPolicy.KebabCaseLower.ConvertName(kind.ToString());
+
+    /// <summary>Whether a kind counts bytes, so that its amounts may have a unit.</summary>
+    public static bool IsSize(Kind kind) => kind is Kind.Bytes or Kind.ReadBytesPerSecond;
 
     public static void Print(Printer printer, LimitResponse response) =>
         Print(printer, response, limit => $"{Amount(limit, limit.Used)} of {Amount(limit, limit.Max)}");
@@ -67,7 +70,7 @@ internal static class LimitOutput
     private static string SubjectOf(Printer printer, Limit limit) => (limit.Kind is Kind.Bytes or Kind.Keys ? "prefix " : "user ")
         + (printer.IsHex ? string.Concat(limit.Subject.Select(each => $"\\x{each:x2}")) : GoText.Quote(limit.Subject.Span));
 
-    private static string Amount(Limit limit, long amount) => limit.Kind == Kind.Bytes ? GoText.Size(amount) : Number(amount);
+    private static string Amount(Limit limit, long amount) => IsSize(limit.Kind) ? GoText.Size(amount) : Number(amount);
 
     private static string Number(long number) => number.ToString(CultureInfo.InvariantCulture);
 }

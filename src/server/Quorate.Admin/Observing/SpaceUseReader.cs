@@ -136,14 +136,16 @@ internal static class SpaceUseReader
         {
             try
             {
-                return await client.CallAsync(request, EtcdClient.StartRange, isRead: true, cancellation).ConfigureAwait(false);
+                return await client.AtAllowedRateAsync(
+                    () => client.CallAsync(request, EtcdClient.StartRange, isRead: true, cancellation), cancellation)
+                    .ConfigureAwait(false);
             }
             catch (EtcdCompactedException) when (request.Revision != 0)
             {
                 request.Revision = 0;
             }
-            catch (EtcdException error)
-                when (error.Code is StatusCode.ResourceExhausted or StatusCode.DeadlineExceeded && request.Limit > 1)
+            catch (EtcdException error) when (request.Limit > 1 && error is
+                { Code: StatusCode.ResourceExhausted or StatusCode.DeadlineExceeded, Kind: not EtcdErrorKind.LimitExceeded })
             {
                 request.Limit = request.Limit > FirstPageKeys ? FirstPageKeys : 1;
             }

@@ -25,12 +25,6 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     private const int MaxAttempts = 20;
     private const int MaxKnownLeases = 100_000;
 
-    /// <summary>
-    /// The maximum number of attempts for a call that a rate limit refuses. With a pause of half a second after each, they last
-    /// long enough for a user who may write one key per second, and who has just written a transaction with 128 keys.
-    /// </summary>
-    private const int MaxAttemptsAtRateLimit = 300;
-
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
 
     private readonly Dictionary<long, long?> _grantedTtls = [];
@@ -180,17 +174,31 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     /// Commits a transaction, and repeats it if the response is lost. That is safe only if the transaction merely reads, or if
     /// its own writes make its conditions fail, so that it cannot take effect twice.
     /// </summary>
-    /// <returns>The response, and whether the request was sent more than once.</returns>
+    /// <returns>The response, and whether an earlier attempt may have taken effect.</returns>
     public async Task<(TxnResponse Response, bool WasRepeated)> CommitAsync(TxnRequest request, CancellationToken cancellation)
     {
         int sent = 0;
-        TxnResponse response = await RepeatAsync(() => client.CallAsync(request, (calls, options, message) =>
-        {
-            sent++;
-            return EtcdClient.StartTxn(calls, options, message);
-        }, isRead: true, cancellation), cancellation).ConfigureAwait(false);
+        TxnResponse response = await RepeatAsync(SendAsync, cancellation).ConfigureAwait(false);
         NoteHeader(response.Header);
         return (response, sent > 1);
+
+        async Task<TxnResponse> SendAsync()
+        {
+            try
+            {
+                return await client.CallAsync(request, (calls, options, message) =>
+                {
+                    sent++;
+                    return EtcdClient.StartTxn(calls, options, message);
+                }, isRead: true, cancellation).ConfigureAwait(false);
+            }
+            catch (EtcdException error) when (error.Kind == EtcdErrorKind.LimitExceeded)
+            {
+                // This attempt has had no effect, so it cannot be why the conditions of the next one fail.
+                sent--;
+                throw;
+            }
+        }
     }
 
     /// <summary>The seconds for which a lease was granted; null if it has ended. The answer is remembered.</summary>
@@ -226,7 +234,7 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
             {
                 return await RangeAsync(request, cancellation).ConfigureAwait(false);
             }
-            catch (EtcdException error) when (error.Code == StatusCode.ResourceExhausted && request.Limit > 1)
+            catch (EtcdException error) when (IsTooLarge(error) && request.Limit > 1)
             {
                 request.Limit = Math.Max(1, request.Limit / ShrinkFactor);
             }
@@ -245,7 +253,7 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
             {
                 return (await CommitAsync(read, cancellation).ConfigureAwait(false)).Response;
             }
-            catch (EtcdException error) when (read.Success.Count > 1 && (error.Code == StatusCode.ResourceExhausted
+            catch (EtcdException error) when (read.Success.Count > 1 && (IsTooLarge(error)
                 || error.Kind is EtcdErrorKind.TooManyOperations or EtcdErrorKind.RequestIsTooLarge))
             {
                 _maxReads = read.Success.Count / 2;
@@ -273,8 +281,8 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
     }
 
     /// <summary>
-    /// Repeats a call a limited number of times after a transient error, as during an election, or while a rate limit refuses it.
-    /// Nothing is repeated before the first response has set <c>_clusterId</c>, so that a wrong endpoint is reported at once.
+    /// Repeats a call a limited number of times after a transient error, as during an election, and waits for rate limits. No
+    /// transient error is repeated before the first response has set <c>_clusterId</c>, so a wrong endpoint is reported at once.
     /// </summary>
     private async Task<T> RepeatAsync<T>(Func<Task<T>> call, CancellationToken cancellation)
     {
@@ -282,19 +290,16 @@ internal sealed class LivePrefixClient(EtcdClient client, ByteString prefix)
         {
             try
             {
-                return await call().ConfigureAwait(false);
+                return await client.AtAllowedRateAsync(call, cancellation).ConfigureAwait(false);
             }
-            catch (EtcdException error) when (_clusterId is not null && attempt < AttemptsFor(error))
+            catch (EtcdException error) when (_clusterId is not null && error.IsTransient && attempt < MaxAttempts)
             {
                 await Task.Delay(s_pause, client.Options.TimeProvider, cancellation).ConfigureAwait(false);
             }
         }
     }
 
-    private static int AttemptsFor(EtcdException error) => error switch
-    {
-        _ when EtcdErrors.IsRateLimit(error) => MaxAttemptsAtRateLimit,
-        { IsTransient: true } => MaxAttempts,
-        _ => 1,
-    };
+    /// <summary>Whether a smaller response may succeed.</summary>
+    private static bool IsTooLarge(EtcdException error) =>
+        error is { Code: StatusCode.ResourceExhausted, Kind: not EtcdErrorKind.LimitExceeded };
 }

@@ -132,5 +132,6 @@ internal sealed class SourceMember(EtcdClientOptions options) : IAsyncDisposable
     public ValueTask DisposeAsync() => _client.DisposeAsync();
 
     private Task<RangeResponse> ReadAsync(RangeRequest request, CancellationToken cancellation) =>
-        CallAsync((calls, options) => new KV.KVClient(calls).RangeAsync(request, options), cancellation);
+        _client.AtAllowedRateAsync(
+            () => CallAsync((calls, options) => new KV.KVClient(calls).RangeAsync(request, options), cancellation), cancellation);
 }

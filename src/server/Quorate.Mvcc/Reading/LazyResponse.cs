@@ -45,6 +45,21 @@ internal sealed class LazyResponse(IMessage message, MovableReadHold read, Pagin
     /// <summary>The job in whose turns of the fair scheduler a large response is planned and encoded.</summary>
     public Job Job => field ??= Account!.StartJob();
 
+    /// <summary>The number of all pairs, and their encoded size. While the response is being planned, these are minimums.</summary>
+    public (long Count, long Size) Totals
+    {
+        get
+        {
+            if (_rowsOfParts is null)
+            {
+                return _ownRows is null ? default : (Math.Max(_ownRows.Count, _ownRows.Found), _ownRows.Size);
+            }
+
+            return (_rowsOfParts.Values.Sum(static rows => Math.Max(rows.Count, rows.Found)),
+                _rowsOfParts.Values.Sum(static rows => rows.Size));
+        }
+    }
+
     /// <summary>Returns the pairs of the message or of one of its operations; null if it has none.</summary>
     public ResponseRows? RowsOf(IMessage part) => ReferenceEquals(part, message) ? _ownRows
         : _rowsOfParts?.GetValueOrDefault(part);
@@ -121,14 +136,16 @@ internal sealed class LazyResponse(IMessage message, MovableReadHold read, Pagin
     /// Plans the response (finds its pairs and their size) in steps. Before each step it waits until the fair scheduler gives the
     /// caller a turn, so that a large read does not delay other callers.
     /// </summary>
+    /// <param name="check">Is called before each step, and may end the planning with an exception.</param>
     /// <exception cref="EtcdException">A revision cannot be read, or memory is short.</exception>
-    public async Task PlanAsync(CancellationToken cancellation)
+    public async Task PlanAsync(CancellationToken cancellation, Action<LazyResponse>? check = null)
     {
         Prolong();
         do
         {
             await Job.TurnAsync();
             cancellation.ThrowIfCancellationRequested();
+            check?.Invoke(this);
         }
         while (!TryFinish(RangeScan.Batch));
     }

@@ -82,6 +82,7 @@ internal sealed class RangeScan(MovableReadHold read, RangeRequest request, Read
         var batch = new KeyBatch(request.KeysOnly);
         foreach (int work in Walk(ranking, batch))
         {
+            Rows.Found = Math.Min(ranking?.Count ?? 0, Limit);
             yield return work;
         }
 

@@ -24,6 +24,9 @@ internal sealed class ResponseRows(MovableReadHold read, bool keysOnly)
 
     public long Count { get; private set; }
 
+    /// <summary>The number of pairs that a sorted range has found so far. It adds them only when it has seen all keys.</summary>
+    public long Found { get; set; }
+
     /// <summary>The size of the pairs as fields of a message, with their tags and lengths, in bytes.</summary>
     public long Size { get; private set; }
 

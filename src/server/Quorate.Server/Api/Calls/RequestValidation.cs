@@ -77,6 +77,10 @@ internal static class RequestValidation
     public static bool IsReadOnly(TxnRequest request) =>
         OnlyReads(request.Success, isSerializable: false) && OnlyReads(request.Failure, isSerializable: false);
 
+    /// <summary>Whether any branch of a transaction, or of one that is nested in it, has a put or a deletion.</summary>
+    public static bool MayWrite(TxnRequest request) => request.Success.Concat(request.Failure)
+        .Any(static operation => operation.RequestTxn is { } inner ? MayWrite(inner) : operation.RequestRange is null);
+
     public static bool IsSerializable(TxnRequest request) =>
         OnlyReads(request.Success, isSerializable: true) && OnlyReads(request.Failure, isSerializable: true);
 

@@ -261,7 +261,8 @@ internal sealed class ServiceContext(Member member, ApiOptions options)
     /// than a little work, this waits until the memory budget admits the call, and continues in turns of the fair scheduler. It
     /// also leaves this thread if a row must come from the disk. If planning fails, the response is disposed.
     /// </summary>
-    internal async ValueTask<LazyResponse> PlanAsync(LazyResponse response, ServerCallContext call)
+    /// <param name="limit">The limit that counts the response, and may refuse it; null for none.</param>
+    internal async ValueTask<LazyResponse> PlanAsync(LazyResponse response, ServerCallContext call, ReadRateLimit? limit = null)
     {
         try
         {
@@ -271,11 +272,13 @@ internal sealed class ServiceContext(Member member, ApiOptions options)
                 ?? await response.TryPlanFromDiskAsync(call.CancellationToken).ConfigureAwait(false);
             if (!isPlanned)
             {
+                limit?.Check(response);
                 response.Prolong();
                 await ((call as ClientCall)?.AdmitAsync(ListSize) ?? Task.CompletedTask).ConfigureAwait(false);
-                await response.PlanAsync(call.CancellationToken).ConfigureAwait(false);
+                await response.PlanAsync(call.CancellationToken, limit is null ? null : limit.Check).ConfigureAwait(false);
             }
 
+            limit?.Admit(response, mayRefuse: true);
             (call as ClientCall)?.Result ??= response;
             return response;
         }

@@ -148,6 +148,10 @@ internal sealed class JsonGateway
         {
             http.Response.StatusCode = HttpStatus(status.StatusCode);
             http.Response.ContentType = "application/json";
+            if (Protocol.LimitErrorText.WaitOf(status.Detail) is { } wait)
+            {
+                http.Response.Headers.RetryAfter = Math.Ceiling(wait.TotalSeconds).ToString(CultureInfo.InvariantCulture);
+            }
         }
 
         var body = new ArrayBufferWriter<byte>();

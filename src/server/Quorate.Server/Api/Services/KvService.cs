@@ -8,6 +8,7 @@ using Quorate.Protocol;
 using Quorate.Replication;
 using Quorate.Replication.Applying;
 using Quorate.Server.Api.Calls;
+using Quorate.Server.Api.Tenants;
 
 namespace Quorate.Server.Api.Services;
 
@@ -64,7 +65,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     /// </summary>
     public ValueTask<object> FinishAsync(in PendingKvRequest pending) => pending.Request switch
     {
-        InternalRaftRequest proposal when pending.Consensus.IsCompletedSuccessfully => RespondAsync(
+        InternalRaftRequest proposal when pending.Consensus.IsCompletedSuccessfully => RespondAsync(proposal,
             services.EndProposal(proposal, pending.Start, pending.Consensus.Result, pending.Context), pending.Context),
         InternalRaftRequest proposal => FinishFailedWriteAsync(proposal, pending),
         RangeRequest range => ReadAsync(range, pending),
@@ -130,7 +131,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     {
         AuthInfo? caller = await identifying.ConfigureAwait(false);
         object response = await services.ProposeAsync<object>(proposal, caller, context).ConfigureAwait(false);
-        return await RespondAsync(response, context).ConfigureAwait(false);
+        return await RespondAsync(proposal, response, context).ConfigureAwait(false);
     }
 
     /// <summary>
@@ -145,7 +146,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
             services.Member.Auth.CheckRange(caller, request.Key, request.RangeEnd);
             services.ExternalCallers.ThrowIfRefused(pending.Context);
             readStart = Stopwatch.GetTimestamp();
-            LazyResponse response = await services.PlanAsync(BeginRead(caller, request), pending.Context).ConfigureAwait(false);
+            LazyResponse response = await PlanReadAsync(caller, request, pending.Context).ConfigureAwait(false);
             Observe(request, response, readStart);
             services.Times.Ranges.ObserveSince(start);
             return response;
@@ -180,22 +181,52 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         object response = await services
             .FinishProposalAsync(proposal, pending.Caller, pending.Start, pending.Consensus, pending.Context)
             .ConfigureAwait(false);
-        return await RespondAsync(response, pending.Context).ConfigureAwait(false);
+        return await RespondAsync(proposal, response, pending.Context).ConfigureAwait(false);
     }
 
-    private ValueTask<object> RespondAsync(object response, ServerCallContext context)
+    private ValueTask<object> RespondAsync(InternalRaftRequest proposal, object response, ServerCallContext context)
     {
         if (response is LazyResponse lazy)
         {
-            return PlanAsync(lazy, context);
+            return PlanWriteAsync(proposal, lazy, context);
         }
 
         services.FillHeader((Google.Protobuf.IMessage)response);
         return new(response);
     }
 
-    private async ValueTask<object> PlanAsync(LazyResponse response, ServerCallContext context) =>
+    /// <summary>Plans the response to a request that has passed through the log.</summary>
+    private async ValueTask<object> PlanWriteAsync(InternalRaftRequest proposal, LazyResponse response, ServerCallContext context)
+    {
+        ReadRateLimit? limit = proposal.Txn is null ? null : services.Limits.ReadLimitOf(proposal.Header?.Username);
+        if (limit is not null && !RequestValidation.MayWrite(proposal.Txn!))
+        {
+            // Nested transactions pass through the log even if they only read.
+            return await PlanWithinAsync(limit, response, context).ConfigureAwait(false);
+        }
+
         await services.PlanAsync(response, context).ConfigureAwait(false);
+        limit?.Admit(response, mayRefuse: false);
+        return response;
+    }
+
+    private ValueTask<LazyResponse> PlanReadAsync(AuthInfo? caller, object request, ServerCallContext context) =>
+        services.Limits.ReadLimitOf(caller?.Username) is { } limit
+            ? PlanWithinAsync(limit, BeginRead(caller, request), context)
+            : services.PlanAsync(BeginRead(caller, request), context);
+
+    private async ValueTask<LazyResponse> PlanWithinAsync(ReadRateLimit limit, LazyResponse response, ServerCallContext context)
+    {
+        try
+        {
+            return await services.PlanAsync(response, context, limit).ConfigureAwait(false);
+        }
+        catch (EtcdException error) when (error.Kind == EtcdErrorKind.LimitExceeded)
+        {
+            await limit.PaceRefusalAsync().ConfigureAwait(false);
+            throw;
+        }
+    }
 
     private async ValueTask<object> ReadTxnAsync(TxnRequest request, PendingKvRequest pending)
     {
@@ -207,7 +238,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
             services.Member.Auth.CheckTxn(caller, request, static _ => []);
             services.ExternalCallers.ThrowIfRefused(pending.Context);
             readStart = Stopwatch.GetTimestamp();
-            response = await services.PlanAsync(BeginRead(caller, request), pending.Context).ConfigureAwait(false);
+            response = await PlanReadAsync(caller, request, pending.Context).ConfigureAwait(false);
         }
         catch
         {

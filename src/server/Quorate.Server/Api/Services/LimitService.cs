@@ -76,7 +76,7 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
             var limit = new StoredLimit(given.Kind, given.Subject, given.Max);
             string? fault = given switch
             {
-                { Kind: < Limit.Types.Kind.WritesPerSecond or > Limit.Types.Kind.Keys } => "the kind of a limit is not known",
+                { Kind: var kind } when kind == default || !Enum.IsDefined(kind) => "the kind of a limit is not known",
                 { Subject.IsEmpty: true } => "the user or prefix of a limit is empty",
                 { Subject.Length: > MaxSubjectBytes } when needsMax =>
                     $"the user or prefix of a limit is longer than {MaxSubjectBytes} bytes",

@@ -56,15 +56,19 @@ internal abstract class ActiveLimit(StoredLimit role)
 
     public virtual void Release(LimitReservation claim) => Reserved -= claim.Cost;
 
+    /// <summary>The time after which a claim fits; null unless time alone makes room.</summary>
+    public virtual TimeSpan? WaitFor(LimitReservation claim) => null;
+
     /// <summary>Completes when the figures for the text of a refusal are known, or are not worth waiting for longer.</summary>
     public virtual Task PrepareRefusalAsync() => Task.CompletedTask;
 
     /// <summary>Counts a request that is refused because of this limit, and returns the error for its client.</summary>
-    public EtcdException Refuse()
+    /// <param name="wait">The time until the request fits; null if that is not known.</param>
+    public EtcdException Refuse(TimeSpan? wait = null)
     {
         Interlocked.Increment(ref _refusals);
         return new EtcdException(StatusCode.ResourceExhausted,
-            $"{EtcdErrors.LimitExceeded.Message}: {(Role.IsOfPrefix ? "prefix" : "user")} \"{Role.SubjectText}\" {Rule}");
+            LimitErrorText.Of($"{(Role.IsOfPrefix ? "prefix" : "user")} \"{Role.SubjectText}\" {Rule}", wait));
     }
 
     protected virtual long CostOfLease => 0;

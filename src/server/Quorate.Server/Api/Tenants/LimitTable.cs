@@ -9,6 +9,9 @@ internal sealed class LimitTable
 {
     private readonly Dictionary<string, List<ActiveLimit>> _byUser = [];
 
+    /// <summary>The limits of reads, by user; null if there are none. They concern no write.</summary>
+    private readonly Dictionary<string, ReadRateLimit>? _reads;
+
     /// <summary>The limits of prefixes, sorted by their prefixes.</summary>
     private readonly List<PrefixNode> _prefixes = [];
 
@@ -21,6 +24,10 @@ internal sealed class LimitTable
             if (limit.Role.IsOfPrefix)
             {
                 _prefixes.Add(new PrefixNode(limit.Role.Subject.ToByteArray(), limit, Innermost(limit.Role.Subject.Span)));
+            }
+            else if (limit is ReadRateLimit reads)
+            {
+                (_reads ??= [])[limit.Role.User] = reads;
             }
             else if (!_byUser.TryAdd(limit.Role.User, [limit]))
             {
@@ -38,6 +45,8 @@ internal sealed class LimitTable
         order = order != 0 ? order : left.Subject.Span.SequenceCompareTo(right.Subject.Span);
         return order != 0 ? order : left.Kind - right.Kind;
     }
+
+    public ReadRateLimit? ReadLimitOf(string user) => _reads?.GetValueOrDefault(user);
 
     public ActiveLimit? WatcherLimitOf(string user) =>
         _byUser.GetValueOrDefault(user)?.Find(static limit => limit.Role.Kind == Kind.Watchers);

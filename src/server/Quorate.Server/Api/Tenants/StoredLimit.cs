@@ -21,7 +21,8 @@ internal sealed record StoredLimit(Kind Kind, ByteString Subject, long Max)
     /// <summary>
     /// The name of each kind of limit as it appears in a role's name, indexed by the kind's number in the protobuf enum.
     /// </summary>
-    private static readonly string[] s_kinds = ["", "writes-per-second", "watchers", "leases", "bytes", "keys"];
+    private static readonly string[] s_kinds =
+        ["", "writes-per-second", "watchers", "leases", "bytes", "keys", "read-bytes-per-second"];
 
     public string Name => $"{Marker}{KindName}={Max.ToString(CultureInfo.InvariantCulture)}:{SubjectText}";
 

@@ -57,6 +57,9 @@ internal sealed class TenantLimits
     /// <summary>Returns the limits of the user and the prefixes that apply to a request; null if there are none.</summary>
     public List<ActiveLimit>? Of(InternalRaftRequest request) => _table?.LimitsOf(request);
 
+    /// <param name="user">Null if the caller is not authenticated.</param>
+    public ReadRateLimit? ReadLimitOf(string? user) => user is null ? null : _table?.ReadLimitOf(user);
+
     /// <summary>Like <see cref="WatchStream.Create"/>, but throws if the user may have no more watchers.</summary>
     /// <param name="user">Null if the caller is not authenticated.</param>
     public long? CreateWatch(WatchStream stream, WatchCreateRequest request, string? user)
@@ -109,9 +112,10 @@ internal sealed class TenantLimits
             {
                 if (answered is null)
                 {
-                    Refused?.Invoke(claims[limits.IndexOf(exceeded)]);
+                    LimitReservation claim = claims[limits.IndexOf(exceeded)];
+                    Refused?.Invoke(claim);
                     await exceeded.PrepareRefusalAsync().WaitAsync(cancellation).ConfigureAwait(false);
-                    throw exceeded.Refuse();
+                    throw exceeded.Refuse(exceeded.WaitFor(claim));
                 }
 
                 await answered.WaitAsync(cancellation).ConfigureAwait(false);
@@ -271,6 +275,7 @@ internal sealed class TenantLimits
     private ActiveLimit Create(StoredLimit role) => role.Kind switch
     {
         Kind.WritesPerSecond => new WriteRateLimit(role, _member.Options.Time),
+        Kind.ReadBytesPerSecond => new ReadRateLimit(role, _member.Options.Time),
         Kind.Watchers => new WatcherLimit(role, WatchesOf(role.User)),
         Kind.Leases => new LeaseLimit(role, _member.Leases.Owners),
         Kind.Keys => new KeyCountLimit(role, _member.Keyspace),
