@@ -159,7 +159,7 @@ public partial class EtcdClient
             {
                 return await queue.ReadFirstAsync(this, cancellation).ConfigureAwait(false);
             }
-            catch (EtcdException error) when (isAgain && error.IsTransient)
+            catch (EtcdException error) when (isAgain && (error.IsTransient || error.RetryAfter is not null))
             {
                 await Task.Delay(s_campaignPause, Options.TimeProvider, cancellation).ConfigureAwait(false);
             }

@@ -167,7 +167,7 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
                     return;
                 }
             }
-            catch (EtcdException error) when (error.IsTransient)
+            catch (EtcdException error) when (error.IsTransient || error.RetryAfter is not null)
             {
                 await backoff.PauseAsync(cancellation).ConfigureAwait(false);
             }

@@ -315,10 +315,13 @@ internal sealed class LockQueueEntry
             return null;
         }
 
-        IReadOnlyList<EtcdPair> pairs = await Client.GetPrefixAsync(Key, cancellation).ConfigureAwait(false);
+        IReadOnlyList<EtcdPair> pairs = await ReadOwnKeysAsync(cancellation).ConfigureAwait(false);
         return pairs.Where(pair => pair.Lease == _session.LeaseId && _queue.IsEntry(pair)
             && !_session.UnusedLockKeyCleaner.IsRetired(pair.Key)).MinBy(pair => pair.CreateRevision)?.KeyText;
     }
+
+    private Task<IReadOnlyList<EtcdPair>> ReadOwnKeysAsync(CancellationToken cancellation) =>
+        Client.AtAllowedRateAsync(() => Client.GetPrefixAsync(Key, cancellation), cancellation);
 
     /// <summary>
     /// Waits until the entry holds the lock, and returns true. Once <paramref name="wait"/> is cancelled, it reads the queue one
@@ -344,7 +347,7 @@ internal sealed class LockQueueEntry
                 await key.WatchAsync(blocking, revision, pair => pair is null or { Lease: 0 }, either.Token)
                     .ConfigureAwait(false);
             }
-            catch (EtcdException error) when (error.IsTransient && !isLast)
+            catch (EtcdException error) when ((error.IsTransient || error.RetryAfter is not null) && !isLast)
             {
                 await backoff.PauseAsync(either.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
                 stop.ThrowIfCancellationRequested();
