@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Diagnostics;
 using System.Net.Sockets;
 using Google.Protobuf;
 
@@ -11,6 +12,10 @@ public sealed class GreedyLoad : IDisposable
 
     private readonly LeanConnection[] _connections;
     private readonly Thread[] _threads;
+    private readonly Lock _lock = new();
+    private long _bytes;
+    private (long Timestamp, long Bytes) _first;
+    private (long Timestamp, long Bytes) _last;
     private int _answered;
     private int _ended;
 
@@ -29,22 +34,57 @@ public sealed class GreedyLoad : IDisposable
     /// <summary>The calls that have ended with an error so far.</summary>
     public int Refused => _ended - _answered;
 
+    /// <summary>
+    /// The rate of responses from the end of the first successful call to that of the last, so that a few large ones give a
+    /// precise figure too. It is 0 before the second one.
+    /// </summary>
+    public double BytesPerSecond
+    {
+        get
+        {
+            lock (_lock)
+            {
+                double seconds = Stopwatch.GetElapsedTime(_first.Timestamp, _last.Timestamp).TotalSeconds;
+                return seconds > 0 ? (_last.Bytes - _first.Bytes) / seconds : 0;
+            }
+        }
+    }
+
     public void Dispose()
     {
         Array.ForEach(_connections, connection => connection.Dispose());
         Array.ForEach(_threads, thread => thread.Join());
     }
 
+    private void CountAnswer()
+    {
+        lock (_lock)
+        {
+            _last = (Stopwatch.GetTimestamp(), Volatile.Read(ref _bytes));
+            if (_answered++ == 0)
+            {
+                _first = _last;
+            }
+        }
+    }
+
     private void Run(LeanConnection connection, byte[] framed, int calls)
     {
         var answered = new HashSet<uint>();
         int running = 0;
-        DataReceived received = (stream, _) => answered.Add(stream);
+        DataReceived received = (stream, data) =>
+        {
+            answered.Add(stream);
+            Interlocked.Add(ref _bytes, data.Length);
+        };
         Action<uint> ended = stream =>
         {
             running--;
             Interlocked.Increment(ref _ended);
-            Interlocked.Add(ref _answered, answered.Remove(stream) ? 1 : 0);
+            if (answered.Remove(stream))
+            {
+                CountAnswer();
+            }
         };
         try
         {

@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Quorate.Protocol;
 using Quorate.Protocol.Tenants;
 
@@ -14,6 +15,9 @@ public static class TenantRows
     private const int Watchers = 200_000;
     private const int Reads = 100;
 
+    /// <summary>With this limit, the greedy tenant gets a list of 50 MB every five seconds.</summary>
+    private const int ReadBytesPerSecond = 10_000_000;
+
     /// <summary>The goal for the p99 is this many times its quiet value, or <see cref="GoalMs"/> if that is more.</summary>
     private const double GoalFactor = 3;
     private const double GoalMs = 20;
@@ -26,6 +30,8 @@ public static class TenantRows
         RowOf("quota", user => new(user, Requests.Put, user.Put("key", 1_000_000), connections: 1, calls: 4), LimitPrefix,
             "--quota-backend-bytes", $"{Quota}"),
         RowOf("lists", user => new(user, Requests.Range, Newest(user), connections: 1, calls: 100), Fill),
+        RowOf("big-lists", ListInLoop, FillLarge),
+        RowOf("big-lists-limited", ListInLoop, FillLargeAndLimit),
         RowOf("read-txns", user => new(user, Requests.Txn, TxnOf(user, writes: false), connections: 8, calls: 1), Fill),
         RowOf("write-txn", user => new(user, Requests.Txn, TxnOf(user, writes: true), connections: 1, calls: 1), Fill),
         RowOf("watchers", user => new(user, Requests.Put, user.Put("watched", 100), connections: 1, calls: 1),
@@ -62,13 +68,18 @@ public static class TenantRows
             kinds = ModestLoad.Run(modest, duration);
             double seconds = kinds.Max(each => each.Sample.Time.TotalSeconds);
             ofGreedy = running is null ? []
-                : [new("greedy calls/s", running.Answered / seconds), new("greedy errors/s", running.Refused / seconds)];
+                :
+                [
+                    new("greedy calls/s", running.Answered / seconds), new("greedy errors/s", running.Refused / seconds),
+                    new("greedy MB/s", running.BytesPerSecond / 1e6),
+                ];
         }
 
         double worst = kinds.Max(each => each.Sample.Percentile(0.99));
         return
         [
             new("p99 ms", worst), new("quiet p99 ms", quiet), new("p99 / goal", worst / Math.Max(GoalFactor * quiet, GoalMs)),
+            new("p99 / quiet", worst / quiet),
             .. kinds.Select(each => new Figure($"{each.Kind} p99 ms", each.Sample.Percentile(0.99))),
             new("put p50 ms", kinds[0].Sample.Percentile(0.5)), new("max ms", kinds.Max(each => each.Sample.Percentile(1))),
             new("errors", kinds.Sum(each => each.Sample.Errors)), new("elections", TermOf(server, root) - term), .. ofGreedy,
@@ -89,12 +100,35 @@ public static class TenantRows
         return null;
     }
 
-    private static IDisposable? Fill(ServerUnderTest server, Tenant greedy, Tenant root)
+    /// <summary>Repeats the list at once, even after a refusal.</summary>
+    private static GreedyLoad ListInLoop(Tenant user) => new(user, Requests.Range, user.List(), connections: 1, calls: 1);
+
+    /// <summary>Go etcd refuses the limit. The list uses up its burst, so that the row shows the sustained rate.</summary>
+    private static IDisposable? FillLargeAndLimit(ServerUnderTest server, Tenant greedy, Tenant root)
+    {
+        FillLarge(server, greedy, root);
+        var limit = new Limit
+        {
+            Kind = Limit.Types.Kind.ReadBytesPerSecond,
+            Subject = ByteString.CopyFromUtf8(greedy.Name),
+            Max = ReadBytesPerSecond,
+        };
+        ServerUnderTest.Ask(root.Address, Requests.LimitSet, new LimitRequest { Limits = { limit } }, root.Token);
+        using LeanConnection connection = greedy.Connect(Requests.Range);
+        connection.Ask(greedy.List());
+        return null;
+    }
+
+    private static IDisposable? FillLarge(ServerUnderTest server, Tenant greedy, Tenant root) => Fill(greedy, valueSize: 1000);
+
+    private static IDisposable? Fill(ServerUnderTest server, Tenant greedy, Tenant root) => Fill(greedy, valueSize: 200);
+
+    private static IDisposable? Fill(Tenant greedy, int valueSize)
     {
         foreach (int[] numbers in Enumerable.Range(0, ListedKeys).Chunk(100))
         {
             var txn = new TxnRequest();
-            txn.Success.AddRange(numbers.Select(number => new RequestOp { RequestPut = greedy.Put($"{number:D8}", 200) }));
+            txn.Success.AddRange(numbers.Select(number => new RequestOp { RequestPut = greedy.Put($"{number:D8}", valueSize) }));
             _ = ServerUnderTest.Ask(greedy.Address, Requests.Txn, txn, greedy.Token) ?? throw new IOException("a put has failed");
         }
 
