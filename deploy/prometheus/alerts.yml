@@ -227,8 +227,8 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook: docs/operations/runbooks/needs-attention.md
-          summary: 'A prefix in etcd cluster {{ or $labels.cluster $labels.job }} is at its limit of bytes or keys'
-          description: 'Its writes and locks are refused. "etcdctl member status" names the prefix and the remedy.'
+          summary: 'A prefix or a user in etcd cluster {{ or $labels.cluster $labels.job }} is at its limit'
+          description: 'Its calls are refused. "etcdctl member status" names it to root and observers, with the remedy.'
 
       - alert: EtcdAuditRecordsLost
         expr: increase(quorate_audit_records_lost_total{job="etcd"}[1h]) > 0

@@ -124,5 +124,8 @@ monitoring:
   enabled: false
   # The labels by which your Prometheus selects them.
   labels: {}
+  # A Secret with the credentials of a user who has the role quorate-observer. Without it, the metrics name no user or prefix
+  # while authentication is on. Its entries are ca.crt, client.crt and client.key, or without TLS, username and password.
+  observerSecret: ""
   # Files with alert rules: --set-file monitoring.rules.members=deploy/prometheus/alerts.yml
   rules: {}

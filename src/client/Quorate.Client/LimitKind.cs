@@ -22,8 +22,8 @@ public enum LimitKind
     Keys = 5,
 
     /// <summary>
-    /// The bytes of the pairs that ranges and transactions return to a user in a second, on each member. It never refuses a write,
-    /// or a read of at most one pair under 4 KiB.
+    /// The bytes of the pairs that ranges and transactions return to a user in a second, on each member. It never refuses a
+    /// write, or a read of at most one pair under 4 KiB.
     /// </summary>
     ReadBytesPerSecond = 6,
 }

@@ -57,10 +57,11 @@ internal sealed partial class MemberMetrics
         }
     }
 
-    public void Write(IBufferWriter<byte> output)
+    /// <inheritdoc cref="MetricRegistry.Write"/>
+    public void Write(IBufferWriter<byte> output, string? reader = null)
     {
         _reading.Add(1);
-        _registry.Write(output);
+        _registry.Write(output, reader);
         _reading.Add(-1);
         _reads.With("200").Add();
     }

@@ -38,4 +38,51 @@ public sealed class LimitTests : MemberTests
         Assert.Equal((EtcdErrorKind.LimitExceeded, StatusCode.ResourceExhausted), (error.Kind, error.Code));
         Assert.Equal(1, (await root.GetLimitAsync(LimitKind.Watchers, "root"))!.Refusals);
     }
+
+    [Fact]
+    public async Task A_cache_a_paged_read_and_a_lock_wait_for_the_limit_of_reads_while_a_plain_read_fails()
+    {
+        await Etcd.PutAsync("/a/1", new byte[100_000]);
+        await Etcd.PutAsync("/a/2", "v");
+        await Etcd.AddUserAsync("root", "p");
+        await Etcd.GrantRoleAsync("root", "root");
+        await Etcd.SetLimitAsync(LimitKind.ReadBytesPerSecond, "root", 1);
+        await Etcd.EnableAuthAsync();
+        await using var root = new EtcdClient(Etcd.Options with { User = "root", Password = "p" });
+        await root.GetAsync("/a/1");
+        EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => root.GetPrefixAsync("/a/"));
+        Assert.InRange(error.RetryAfter!.Value.TotalSeconds, 90_000, 110_000);
+
+        Task<EtcdCache> opening = await RefusedAsync(() => root.OpenCacheAsync(KeyRange.Prefix("/a/")));
+        Task<int> counting = await RefusedAsync(() => root.ReadAllAsync(KeyRange.Prefix("/a/")).CountAsync().AsTask());
+
+        // The lock /a has to read past the two keys without a lease.
+        Task<EtcdLock> locking = await RefusedAsync(() => root.LockAsync("/a"));
+        await root.SetLimitAsync(LimitKind.ReadBytesPerSecond, "root", 1_000_000_000);
+
+        await using EtcdCache cache = await opening;
+        await using EtcdLock held = await locking;
+        Assert.InRange(await counting, 2, 3);
+        Assert.InRange(cache.Current.Pairs.Count, 2, 3);
+
+        async Task<Task<T>> RefusedAsync<T>(Func<Task<T>> begin)
+        {
+            long before = (await root.ListLimitsAsync())[0].Refusals;
+            Task<T> call = begin();
+            await Eventually.HoldsAsync(async () => (await root.ListLimitsAsync())[0].Refusals > before);
+            return call;
+        }
+    }
+
+    [Theory]
+    [InlineData("try again in 1.25s; user \"a\" is limited to 1 read bytes per second", 1250)]
+    [InlineData("user \"a\" is limited to 10 writes per second", 500)]
+    [InlineData("user \"a\" is limited to 0 writes per second", null)]
+    [InlineData("try again in soons; user \"a\" is limited to 1 read bytes per second", null)]
+    [InlineData("prefix \"try again in 1s; \" is limited to 1 keys", null)]
+    public void Only_the_error_of_a_rate_above_zero_has_a_time_to_wait(string text, int? milliseconds)
+    {
+        var error = new EtcdException(StatusCode.ResourceExhausted, $"etcdserver: limit exceeded: {text}");
+        Assert.Equal(milliseconds, (int?)error.RetryAfter?.TotalMilliseconds);
+    }
 }

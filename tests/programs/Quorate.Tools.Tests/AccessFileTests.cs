@@ -27,7 +27,7 @@ public sealed class AccessFileTests
             {"prefix": "/a", "bytes": "100MB", "keys": 5},
             {"prefix": "/b", "bytes": "64MiB"},
             {"prefixBase64": "/w==", "bytes": 1001},
-            {"user": "nobody", "writes-per-second": 1, "watchers": 0, "leases": 3}
+            {"user": "nobody", "writes-per-second": 1, "watchers": 0, "leases": 3, "read-bytes-per-second": "10MB"}
           ]
         }
 

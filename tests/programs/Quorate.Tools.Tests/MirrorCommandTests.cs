@@ -41,6 +41,46 @@ public sealed class MirrorCommandTests
         Assert.Equal(Enumerable.Range(100, 100).Select(number => $"{number}"), keys.Batches.SelectMany(batch => batch));
     }
 
+    /// <summary>The second text is that of a member of 0.11.0.</summary>
+    [Theory]
+    [InlineData("try again in 0.001s; user \"a\" is limited to 200 writes per second")]
+    [InlineData("user \"a\" is limited to 200 writes per second")]
+    public async Task The_first_copy_repeats_a_transaction_unchanged_after_a_rate_limit(string refusal)
+    {
+        var keys = new SmallTransactions { Refusals = new([refusal, refusal]) };
+        await using FakeServer server = await FakeServer.StartAsync(new Source(), keys);
+
+        await InProcessEtcdctl.RunAsync([$"--endpoints={server.Endpoint}", "make-mirror", "--max-txn-ops=25", server.Endpoint]);
+
+        Assert.Equal([25, 25, 25, 25], keys.Batches.Select(batch => batch.Length));
+    }
+
+    [Theory]
+    [InlineData("prefix \"/a/\" is limited to 10 keys")]
+    [InlineData("user \"a\" is limited to 0 writes per second")]
+    public async Task The_first_copy_stops_at_a_limit_for_which_waiting_is_of_no_use(string refusal)
+    {
+        var keys = new SmallTransactions { Refusals = new([refusal]) };
+        await using FakeServer server = await FakeServer.StartAsync(new Source(), keys);
+
+        (int code, _, string error) =
+            await InProcessEtcdctl.RunAsync([$"--endpoints={server.Endpoint}", "make-mirror", server.Endpoint]);
+
+        Assert.Equal((1, 0), (code, keys.Batches.Count));
+        Assert.Contains(refusal, error);
+    }
+
+    [Fact]
+    public async Task A_mirror_applies_each_change_once_although_a_rate_limit_refuses_some()
+    {
+        var destination = new Destination(Task.CompletedTask) { RefusesEveryOther = true };
+        await using FakeServer server = await FakeServer.StartAsync(new Source(), destination);
+
+        await InProcessEtcdctl.RunAsync([$"--endpoints={server.Endpoint}", "make-mirror", "--rev=30", server.Endpoint]);
+
+        Assert.Equal(["30", "31", "32", "33"], destination.Keys);
+    }
+
     [Fact]
     public async Task The_read_ahead_stops_at_its_limit_and_continues_when_a_batch_is_consumed()
     {
@@ -58,6 +98,9 @@ public sealed class MirrorCommandTests
 
         Assert.Equal(100, consumed);
     }
+
+    private static RpcException Exceeded(string limit) =>
+        new(new Status(StatusCode.ResourceExhausted, $"etcdserver: limit exceeded: {limit}"));
 
     /// <summary>Ends each stream after the changes that it asks for. A watch that needs none of them is compacted.</summary>
     private sealed class Source : Watch.WatchBase
@@ -96,6 +139,9 @@ public sealed class MirrorCommandTests
     {
         public ConcurrentQueue<string[]> Batches { get; } = new();
 
+        /// <summary>The limits that the first transactions exceed.</summary>
+        public ConcurrentQueue<string> Refusals { get; init; } = new();
+
         public override Task<RangeResponse> Range(RangeRequest request, ServerCallContext context) =>
             Task.FromResult(new RangeResponse
             {
@@ -105,6 +151,11 @@ public sealed class MirrorCommandTests
 
         public override Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
         {
+            if (Refusals.TryDequeue(out string? limit))
+            {
+                throw Exceeded(limit);
+            }
+
             Batches.Enqueue(request.Success.Count <= 30 ? [.. request.Success.Select(step => step.RequestPut.Key.ToStringUtf8())]
                 : throw new RpcException(new(StatusCode.InvalidArgument, "etcdserver: too many operations in txn request")));
             return Task.FromResult(new TxnResponse { Header = new(), Succeeded = true });
@@ -113,11 +164,20 @@ public sealed class MirrorCommandTests
 
     private sealed class Destination(Task ready) : KV.KVBase
     {
+        private int _calls;
+
         public ConcurrentQueue<string> Keys { get; } = new();
+
+        public bool RefusesEveryOther { get; init; }
 
         public override async Task<TxnResponse> Txn(TxnRequest request, ServerCallContext context)
         {
             await ready;
+            if (RefusesEveryOther && Interlocked.Increment(ref _calls) % 2 == 1)
+            {
+                throw Exceeded("try again in 0.001s; user \"a\" is limited to 200 writes per second");
+            }
+
             Keys.Enqueue(request.Success.Single().RequestPut.Key.ToStringUtf8());
             return new TxnResponse { Header = new(), Succeeded = true };
         }

@@ -371,7 +371,10 @@ public sealed class OutputTests : IAsyncLifetime
     [InlineData("limit set prefix /a/ --leases=1", 128, "a prefix has no limit \"leases\", only bytes, keys")]
     [InlineData("limit set user u --leases=-1", 128, "--leases needs a whole number of 0 or more, not \"-1\"")]
     [InlineData("limit set prefix /a/ --bytes=x", 128, "--bytes needs a size such as 4096, 500kB, 1.5GB or 64MiB, not \"x\"")]
-    [InlineData("limit delete user u watcher", 128, "a user has no limit \"watcher\", only writes-per-second, watchers, leases")]
+    [InlineData("limit delete user u watcher", 128,
+        "a user has no limit \"watcher\", only writes-per-second, read-bytes-per-second, watchers, leases")]
+    [InlineData("limit set user u --read-bytes-per-second=-1", 128,
+        "--read-bytes-per-second needs a size such as 4096, 500kB, 1.5GB or 64MiB, not \"-1\"")]
     public async Task The_etcdctl_limit_command_prints_an_error_for_invalid_arguments(
         string line, int code, string error) =>
         Assert.Equal((code, "", $"Error: {error}\n"), await RunAsync(line));

@@ -1,13 +1,13 @@
 namespace Quorate.Diagnostics.Metrics;
 
-/// <summary>Metrics whose labels and values a function returns whenever they are read.</summary>
+/// <summary>Metrics whose labels and values a function returns whenever they are read, given the user who reads.</summary>
 internal sealed class CallbackFamily(string name, string help, MetricKind kind, string[] labelNames,
-    Func<IEnumerable<(string[] Labels, double Value)>> read)
+    Func<string?, IEnumerable<(string[] Labels, double Value)>> read)
     : MetricFamily(name, help, kind)
 {
     public override void Write(MetricText text)
     {
-        (string Labels, double Value)[] series = [.. read()
+        (string Labels, double Value)[] series = [.. read(text.Reader)
             .Select(one => (Metrics.Labels.Text(Name, labelNames, one.Labels), one.Value))];
         if (series.Length == 0)
         {

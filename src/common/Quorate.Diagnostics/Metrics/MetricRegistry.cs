@@ -33,10 +33,20 @@ internal sealed class MetricRegistry
 
     /// <summary>Adds gauges whose labels and values a function returns whenever they are read.</summary>
     public void Gauges(string name, string help, string[] labels, Func<IEnumerable<(string[] Labels, double Value)>> read) =>
+        Add(new CallbackFamily(name, help, MetricKind.Gauge, labels, _ => read()));
+
+    /// <summary>Adds gauges whose labels and values depend on the user who reads them (null if none is known).</summary>
+    public void Gauges(string name, string help, string[] labels,
+        Func<string?, IEnumerable<(string[] Labels, double Value)>> read) =>
         Add(new CallbackFamily(name, help, MetricKind.Gauge, labels, read));
 
     /// <summary>Adds counters whose labels and values a function returns whenever they are read.</summary>
     internal void Counters(string name, string help, string[] labels, Func<IEnumerable<(string[] Labels, double Value)>> read) =>
+        Add(new CallbackFamily(name, help, MetricKind.Counter, labels, _ => read()));
+
+    /// <summary>Adds counters whose labels and values depend on the user who reads them (null if none is known).</summary>
+    public void Counters(string name, string help, string[] labels,
+        Func<string?, IEnumerable<(string[] Labels, double Value)>> read) =>
         Add(new CallbackFamily(name, help, MetricKind.Counter, labels, read));
 
     public Histogram Histogram(string name, string help, double[] bounds) => Histograms(name, help, bounds).With();
@@ -50,9 +60,10 @@ internal sealed class MetricRegistry
     public LabeledFamily<Histogram> Histograms(string name, string help, double[] bounds, params string[] labels) =>
         Add(new LabeledFamily<Histogram>(name, help, MetricKind.Histogram, labels, () => new Histogram(bounds)));
 
-    public void Write(IBufferWriter<byte> output)
+    /// <param name="reader">The user who has asked for the metrics; null if none is known.</param>
+    public void Write(IBufferWriter<byte> output, string? reader = null)
     {
-        var text = new MetricText(output);
+        var text = new MetricText(output, reader);
         MetricFamily[] families;
         lock (_lock)
         {

@@ -5,8 +5,11 @@ using System.Text;
 namespace Quorate.Diagnostics.Metrics;
 
 /// <summary>Writes the Prometheus text format 0.0.4.</summary>
-internal sealed class MetricText(IBufferWriter<byte> output)
+internal sealed class MetricText(IBufferWriter<byte> output, string? reader = null)
 {
+    /// <summary>The user who has asked for the metrics; null if none is known.</summary>
+    public string? Reader => reader;
+
     public void Head(string name, string help, MetricKind kind)
     {
         string type = kind switch

@@ -10,7 +10,7 @@ internal static class LimitErrorText
 {
     public const string Start = "etcdserver: limit exceeded";
 
-    /// <summary>The last words of a refused write. Members of 0.11.0 name no time, and its tools know the error by these.</summary>
+    /// <summary>The end of the error for a write rate. Release 0.11.0 names no time, and knows the error by this.</summary>
     public const string WriteRateUnit = "writes per second";
 
     private const string WaitStart = $"{Start}: try again in ";

@@ -122,6 +122,6 @@ public enum ConcernKind
     /// <summary>A member has skipped a log entry that it cannot read, so it may lack a write that other members have.</summary>
     EntrySkipped,
 
-    /// <summary>A prefix of keys has reached its limit of bytes or keys, so that writes to it are refused.</summary>
+    /// <summary>A prefix has reached its limit of bytes or keys, or a user that of reads, so that calls are refused.</summary>
     LimitReached,
 }

@@ -19,7 +19,8 @@ internal sealed class MirrorProgress(EtcdClient source, KeyRange range, long rev
     public static async Task<MirrorProgress> BeginAsync(EtcdClient source, KeyRange range, long revision)
     {
         var options = new RangeOptions { Limit = 1, KeysOnly = true, Revision = revision };
-        RangeResult read = await source.AtAllowedRateAsync(() => source.RangeAsync(range, options), default).ConfigureAwait(false);
+        RangeResult read =
+            await source.AtAllowedRateAsync(() => source.RangeAsync(range, options), default).ConfigureAwait(false);
         return new(source, range, revision, read.Count);
     }
 

@@ -45,7 +45,7 @@ internal sealed class LazyResponse(IMessage message, MovableReadHold read, Pagin
     /// <summary>The job in whose turns of the fair scheduler a large response is planned and encoded.</summary>
     public Job Job => field ??= Account!.StartJob();
 
-    /// <summary>The number of all pairs, and their encoded size. While the response is being planned, these are minimums.</summary>
+    /// <summary>The number of all pairs, and their encoded size. Until the response is planned, these are minimums.</summary>
     public (long Count, long Size) Totals
     {
         get

@@ -7,6 +7,7 @@ using Quorate.Client.Connections;
 using Quorate.Http.Hosting;
 using Quorate.Protocol.Transport;
 using Quorate.Protocol.Transport.Tls;
+using Quorate.Proxy.Api;
 using Quorate.Proxy.Metrics;
 using Endpoint = Quorate.Client.Connections.Endpoint;
 
@@ -33,7 +34,10 @@ internal sealed class ProxyHttpEndpoints : IDisposable
     {
         (_members, _keys, _metrics, _servesDiagnostics) = (members, keys, metrics, servesDiagnostics);
         TlsClient tls = (members.Options.Tls as FileTlsOptions)?.Client ?? TlsClient.Default;
-        _http = new HttpClient(new HttpConnector(tls, proxies: null).CreateHandler()) { Timeout = s_timeout };
+
+        // The header Via keeps members from showing anybody the names in the metrics that the proxy's own user may see.
+        var handler = new ViaHeaderHandler(new HttpConnector(tls, proxies: null).CreateHandler());
+        _http = new HttpClient(handler) { Timeout = s_timeout };
     }
 
     public Task HandleAsync(HttpContext context) => context.Request.Path.Value switch

@@ -39,10 +39,10 @@ internal sealed class EtcdApi
         _oldClients = new OldClientAdvice(context);
         _services = new GrpcServices(context);
         _dispatcher = new GrpcDispatcher(GrpcRoutes.Make(_services, context, metrics).Methods);
-        _http = new HttpEndpoints(context.Member, metrics);
+        _http = new HttpEndpoints(context.Member, metrics, new MetricsLogin(context, metrics));
         LimitMetrics.Register(metrics.Registry, context.Limits);
         new UserLoadMetrics(context.Limits, context.Calls.Load.Users).Register(metrics.Registry);
-        new FullPrefixMonitor(context.Member, context.Limits).Start();
+        new ReachedLimitMonitor(context.Member, context.Limits).Start();
         _browser = ConsoleEndpoints.Create(context, _dispatcher, _services.Documents);
         _createGateway = () => new JsonGateway(_services, context, metrics);
     }

@@ -9,16 +9,25 @@ namespace Quorate.Server.Recording;
 internal sealed class UserLoadCounters
 {
     private readonly Lock _selecting = new();
+    private readonly Totals _others = new();
+    private readonly Totals _former = new();
     private volatile Dictionary<string, Totals> _selected = [];
 
-    public Totals Others { get; } = new();
-
-    /// <summary>Returns the counters of a user; null if it is not selected.</summary>
-    public Totals? Of(string user) => _selected.GetValueOrDefault(user);
+    /// <summary>
+    /// Returns one counter for each selected user, for all others, and for those who have left the selection until they left.
+    /// </summary>
+    public (Dictionary<string, long> Selected, long Others, long Former) Read(Func<Totals, Counter> counterOf)
+    {
+        lock (_selecting)
+        {
+            return (_selected.ToDictionary(each => each.Key, each => counterOf(each.Value).Value), counterOf(_others).Value,
+                counterOf(_former).Value);
+        }
+    }
 
     public void Add(string user, in LoadSum load)
     {
-        Totals totals = Of(user) ?? Others;
+        Totals totals = _selected.GetValueOrDefault(user, _others);
         totals.Calls.Add(load.Calls);
         totals.RequestBytes.Add(load.RequestBytes);
         totals.ResponseBytes.Add(load.ResponseBytes);
@@ -30,7 +39,14 @@ internal sealed class UserLoadCounters
     {
         lock (_selecting)
         {
-            _selected = readUsers().ToDictionary(user => user, user => Of(user) ?? new Totals());
+            Dictionary<string, Totals> before = _selected;
+            _selected = readUsers().ToDictionary(user => user, user => before.GetValueOrDefault(user) ?? new Totals());
+            foreach (Totals dropped in before.Values.Except(_selected.Values))
+            {
+                _former.Calls.Add(dropped.Calls.Value);
+                _former.RequestBytes.Add(dropped.RequestBytes.Value);
+                _former.ResponseBytes.Add(dropped.ResponseBytes.Value);
+            }
         }
     }
 

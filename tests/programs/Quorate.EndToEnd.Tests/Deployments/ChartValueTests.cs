@@ -45,6 +45,20 @@ public sealed class ChartValueTests
         """{"httpGet":{"path":"/readyz","port":"metrics"},"periodSeconds":2,"timeoutSeconds":30}""",
         (await RenderAsync("statefulset", "readinessProbe.timeoutSeconds=30")).Container["readinessProbe"]!.ToJsonString());
 
+    [Theory]
+    [InlineData("true", """{"key":"client.key","name":"scraper"},"serverName":"etcd-client.""")]
+    [InlineData("false", """{"password":{"key":"password","name":"scraper"}""")]
+    public async Task With_the_secret_of_an_observer_members_are_scraped_only_at_their_client_port(string tls, string login)
+    {
+        PodManifest monitor =
+            await RenderAsync("monitoring", $"monitoring.enabled=true,monitoring.observerSecret=scraper,tls.enabled={tls}");
+        JsonNode endpoints = monitor.PodSpec["podMetricsEndpoints"]!;
+
+        Assert.Equal("metrics etcd-backup", $"{endpoints[0]!["port"]} {endpoints[0]!["relabelings"]![0]!["regex"]}");
+        Assert.Equal("client", $"{endpoints[1]!["port"]}");
+        Assert.Contains(login, endpoints[1]!.ToJsonString());
+    }
+
     /// <summary>"helm upgrade --reuse-values" passes only the values that the earlier chart had.</summary>
     [Theory]
     [MemberData(nameof(Templates))]

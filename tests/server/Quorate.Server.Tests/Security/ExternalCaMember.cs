@@ -165,6 +165,18 @@ internal sealed class ExternalCaMember : IAsyncDisposable
         return $"{(int)response.StatusCode} {await response.Content.ReadAsStringAsync()}";
     }
 
+    /// <param name="via">The header Via; null for none.</param>
+    public async Task<string> ScrapeAsync(ExternalIssuer.Files files, string? via = null)
+    {
+        using var http = new HttpClient(HandlerOf(files));
+        if (via is not null)
+        {
+            http.DefaultRequestHeaders.Add("Via", via);
+        }
+
+        return await http.GetStringAsync($"{Url}/metrics");
+    }
+
     public async ValueTask DisposeAsync()
     {
         _clients.ForEach(client => client.Dispose());

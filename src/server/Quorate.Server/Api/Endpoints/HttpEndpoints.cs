@@ -13,7 +13,7 @@ using Member = Quorate.Replication.Running.Member;
 namespace Quorate.Server.Api.Endpoints;
 
 /// <summary>The HTTP endpoints for health, metrics and versions on client and metrics URLs (spec 03 §8).</summary>
-internal sealed class HttpEndpoints(Member member, MemberMetrics metrics)
+internal sealed class HttpEndpoints(Member member, MemberMetrics metrics, MetricsLogin login)
 {
     /// <summary>
     /// The checks of /livez: etcd's serializable_read, and Quorate's check that the member's work makes progress. In /livez, the
@@ -40,7 +40,7 @@ internal sealed class HttpEndpoints(Member member, MemberMetrics metrics)
                 await HealthAsync(context);
                 return true;
             case "/metrics":
-                await MetricsAsync(context);
+                await MetricsAsync(context, await login.FindUserAsync(context, takesPasswords: !isMetricsPort));
                 return true;
             case "/debug/vars" when !isMetricsPort:
                 await OnlyGetAsync(context, async () =>
@@ -97,11 +97,11 @@ internal sealed class HttpEndpoints(Member member, MemberMetrics metrics)
 
     public static Task NotFoundAsync(HttpContext context) => TextAsync(context, 404, "404 page not found\n");
 
-    private async Task MetricsAsync(HttpContext context)
+    private async Task MetricsAsync(HttpContext context, string? reader)
     {
         context.Response.ContentType = "text/plain; version=0.0.4; charset=utf-8";
         var text = new ArrayBufferWriter<byte>(1 << 16);
-        metrics.Write(text);
+        metrics.Write(text, reader);
         if (context.Request.Headers.AcceptEncoding.ToString().Contains("gzip", StringComparison.OrdinalIgnoreCase))
         {
             context.Response.Headers.ContentEncoding = "gzip";

@@ -41,7 +41,7 @@ internal sealed class DocumentService(ServiceContext services) : Documents.Docum
         await services.AccountOf(context).StartJob().TurnAsync();
         return request.Path switch
         {
-            "/metrics" => Found(Metrics()),
+            "/metrics" => Found(Metrics(caller)),
             "/quorate/load" => Found(LoadJson(caller)),
             "/quorate/revisions" => Found(RevisionsJson()),
             _ => new() { Status = StatusCodes.Status404NotFound },
@@ -51,10 +51,10 @@ internal sealed class DocumentService(ServiceContext services) : Documents.Docum
     private static DocumentGetResponse Found(ReadOnlyMemory<byte> body) =>
         new() { Status = StatusCodes.Status200OK, Body = UnsafeByteOperations.UnsafeWrap(body) };
 
-    private ReadOnlyMemory<byte> Metrics()
+    private ReadOnlyMemory<byte> Metrics(AuthInfo? caller)
     {
         var text = new ArrayBufferWriter<byte>();
-        services.Member.Options.Metrics.Write(text);
+        services.Member.Options.Metrics.Write(text, caller?.Username);
         return text.WrittenMemory;
     }
 }

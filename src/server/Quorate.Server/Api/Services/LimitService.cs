@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Auth;
-using Quorate.Mvcc;
 using Quorate.Protocol;
 using Quorate.Protocol.Tenants;
 using Quorate.Server.Api.Calls;
@@ -162,7 +161,7 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
         List<Task> scans = [];
         foreach (ActiveLimit limit in services.Limits.All)
         {
-            if (wanted?.Exists(limit.Role.IsSameLimit) != false && MaySee(caller, limit.Role))
+            if (wanted?.Exists(limit.Role.IsSameLimit) != false && services.Limits.MaySee(caller?.Username, limit.Role))
             {
                 found.Add(limit);
                 scans.Add(limit.RefreshAsync());
@@ -188,23 +187,5 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
         }
 
         return response;
-    }
-
-    /// <summary>
-    /// Root and observers see all limits, and so does everybody while authentication is off. Other users see their own, and those
-    /// of prefixes that they may read as a whole.
-    /// </summary>
-    private bool MaySee(AuthInfo? caller, StoredLimit limit)
-    {
-        AuthView view = services.Member.Auth.View;
-        if (caller is null || view.MayObserve(caller))
-        {
-            return true;
-        }
-
-        return limit.IsOfPrefix
-            ? view.PermissionsOf(caller.Username)
-                .MayRead(new KeyRange(limit.Subject.ToByteArray(), KeyRanges.EndOfPrefix(limit.Subject.Span)))
-            : limit.User == caller.Username;
     }
 }

@@ -1,8 +1,10 @@
 using Grpc.Core;
+using Quorate.Auth;
 using Quorate.Protocol;
 using Quorate.Protocol.Transport;
 using Quorate.Protocol.Verdicts;
 using Quorate.Server.Api.Calls;
+using Quorate.Server.Api.Tenants;
 
 namespace Quorate.Server.Api.Services;
 
@@ -15,8 +17,10 @@ internal sealed class PeerContactService(ServiceContext services) : Contacts.Con
 {
     private const int MaxSpareBytes = 4096;
 
-    public override Task<ContactListResponse> ContactList(ContactListRequest request, ServerCallContext context)
+    public override async Task<ContactListResponse> ContactList(ContactListRequest request, ServerCallContext context)
     {
+        // Without authentication, a stale token must not make the status wait for a quorum.
+        AuthInfo? caller = services.Member.Auth.IsEnabled ? await services.CallerAsync(context).ConfigureAwait(false) : null;
         ContactListResponse response = services.Member.Report;
         response.Header = services.Header(0);
         response.QuorateVersion = QuorateBuildInfo.Current.Version;
@@ -27,7 +31,8 @@ internal sealed class PeerContactService(ServiceContext services) : Contacts.Con
             members.FirstOrDefault(member => member.Id == contact.MemberId)?.AddTo(contact);
         }
 
-        return Task.FromResult(response);
+        LimitConcerns.HideFrom(caller?.Username, response, services.Limits);
+        return response;
     }
 
     public override async Task<SpareOfferResponse> SpareOffer(SpareOfferRequest request, ServerCallContext context)

@@ -1,10 +1,11 @@
 using Quorate.Diagnostics.Metrics;
+using Kind = Quorate.Protocol.Tenants.Limit.Types.Kind;
 
 namespace Quorate.Server.Api.Tenants;
 
 /// <summary>
 /// Registers the metrics of the limits of users and prefixes. Only configured limits have time series, so ordinary clients cannot
-/// create new ones.
+/// create new ones. The limits that the reader may not see are summed by kind.
 /// </summary>
 internal static class LimitMetrics
 {
@@ -14,26 +15,33 @@ internal static class LimitMetrics
     /// </summary>
     public const int MaxLimits = 1000;
 
+    /// <summary>The label of a sum. No user or prefix has it, because a space in a name is escaped.</summary>
+    public const string Others = "all others";
+
     public static void Register(MetricRegistry registry, TenantLimits limits)
     {
         string[] labels = ["kind", "subject"];
         registry.Gauges("quorate_limit_max", "The maximum of a limit of a user or a prefix.", labels,
-            () => Series(limits, static limit => limit.Role.Max));
+            reader => Series(limits, reader, static limit => limit.Role.Max));
         registry.Gauges("quorate_limit_used", "The use of a limit, as this member sees it.", labels,
-            () => Series(limits, static limit => limit.Used));
+            reader => Series(limits, reader, static limit => limit.Used));
         registry.Counters("quorate_limit_refusals_total", "Requests that this member has refused because of a limit.", labels,
-            () => Series(limits, static limit => limit.Refusals));
+            reader => Series(limits, reader, static limit => limit.Refusals, limits.PastRefusalsOf));
     }
 
-    private static (string[] Labels, double Value)[] Series(TenantLimits limits, Func<ActiveLimit, long> read)
+    /// <param name="readPast">The part of a counter's sum that is due to deleted limits. Without it, the sum would fall.</param>
+    private static IEnumerable<(string[] Labels, double Value)> Series(TenantLimits limits, string? reader,
+        Func<ActiveLimit, double> read, Func<Kind, long>? readPast = null)
     {
-        IReadOnlyList<ActiveLimit> all = limits.All;
-        var series = new (string[], double)[Math.Min(all.Count, MaxLimits)];
-        for (int index = 0; index < series.Length; index++)
+        ILookup<bool, ActiveLimit> isVisible = limits.All.Take(MaxLimits).ToLookup(limit => limits.MaySee(reader, limit.Role));
+        foreach (ActiveLimit limit in isVisible[true])
         {
-            series[index] = ([all[index].Role.KindName, all[index].Role.SubjectText], read(all[index]));
+            yield return ([limit.Role.KindName, limit.Role.SubjectText], read(limit));
         }
 
-        return series;
+        foreach (IGrouping<Kind, ActiveLimit> hidden in isVisible[false].GroupBy(limit => limit.Role.Kind))
+        {
+            yield return ([hidden.First().Role.KindName, Others], hidden.Sum(read) + (readPast?.Invoke(hidden.Key) ?? 0));
+        }
     }
 }

@@ -8,25 +8,18 @@ namespace Quorate.Server.Api.Tenants;
 
 /// <summary>
 /// Reports a concern for each prefix that is at its limit: it has next to no room, or none for a write that this member has just
-/// refused. The use alone would not tell, because large values are refused long before the last byte is taken.
+/// refused. The use alone would not tell, because large values are refused long before the last byte is taken. It also reports
+/// each user whose reads this member has just refused.
 /// </summary>
-/// <remarks>
-/// Any user can read concerns, so their texts have only what the metrics show too. They have no figure that changes, so that the
-/// texts of all members are equal, and a verdict lists each only once.
-/// </remarks>
-internal sealed class FullPrefixMonitor(Member member, TenantLimits limits)
+internal sealed class ReachedLimitMonitor(Member member, TenantLimits limits)
 {
-    /// <summary>A member's report has to fit into an HTTP header, so it names only a few prefixes, and cuts long ones.</summary>
+    /// <summary>A member's report has to fit into an HTTP header, so it names only a few limits.</summary>
     private const int MaxNamed = 3;
-    private const int MaxPrefixLength = 100;
 
     private static readonly TimeSpan s_interval = TimeSpan.FromSeconds(1);
 
     /// <summary>How long a refusal counts. One write that was far too large must not leave a concern for good.</summary>
     private static readonly TimeSpan s_memory = TimeSpan.FromMinutes(3);
-
-    private static readonly Concern s_more = new(ConcernKind.LimitReached, 0,
-        "More prefixes are at their limits. `etcdctl limit list` shows all");
 
     private readonly Lock _lock = new();
     private readonly Dictionary<ActiveLimit, (long Cost, long Timestamp)> _refusals = [];
@@ -39,17 +32,6 @@ internal sealed class FullPrefixMonitor(Member member, TenantLimits limits)
         RunIfNeeded();
     }
 
-    private static Concern Describe(StoredLimit role)
-    {
-        string text = role.SubjectText;
-        string prefix = text.Length > MaxPrefixLength ? $"{string.Concat(text.EnumerateRunes().Take(MaxPrefixLength))}..." : text;
-        string remedy = role.Kind == Kind.Bytes
-            ? "refuses writes. History counts too, and `etcdctl du` shows how much. Compact it, or raise the limit"
-            : "refuses new keys and locks. Delete keys, or raise the limit";
-        return new Concern(ConcernKind.LimitReached, 0,
-            $"The prefix \"{prefix}\" is at its limit of {role.Max} {role.KindName}, and {remedy}");
-    }
-
     /// <summary>The room below which a limit counts as reached. A limit of 0 counts only while it refuses.</summary>
     private static long LeastRoom(StoredLimit role) => role switch
     {
@@ -58,10 +40,11 @@ internal sealed class FullPrefixMonitor(Member member, TenantLimits limits)
         _ => Math.Max(role.Max / 100, HistorySizeScan.SizeOf(role.Subject.Length, 0)),
     };
 
-    /// <summary>A member that has never had a limit of a prefix is spared the timer.</summary>
+    /// <summary>A member that has never had a limit of a prefix or of reads is spared the timer.</summary>
     private void RunIfNeeded()
     {
-        if (limits.All is [.., { Role.IsOfPrefix: true }] && Interlocked.Exchange(ref _isRunning, 1) == 0)
+        if (limits.All.Any(limit => limit is { Role.IsOfPrefix: true } or ReadRateLimit)
+            && Interlocked.Exchange(ref _isRunning, 1) == 0)
         {
             member.Options.Supervisor.Run("prefix-limits", RunAsync, member.Ending);
         }
@@ -114,14 +97,19 @@ internal sealed class FullPrefixMonitor(Member member, TenantLimits limits)
                 }
             }
 
-            StoredLimit[] full = [.. limits.All.Where(IsFull).Select(limit => limit.Role).Take(MaxNamed + 1)];
-            Concern[] found = [.. full.Select((role, index) => index < MaxNamed ? Describe(role) : s_more)];
+            // Prefixes come first, because they stay full until somebody acts.
+            StoredLimit[] full = [.. limits.All.Where(IsFull).Concat(limits.All.Where(RefusesReads))
+                .Select(limit => limit.Role).Take(MaxNamed + 1)];
+            Concern[] found =
+                [.. full.Select((role, index) => index < MaxNamed ? LimitConcerns.Of(role) : LimitConcerns.More)];
 
             // A limit that is raised or deleted takes its concern with it, without waiting for the next check.
             member.Findings.Report("limits", found,
                 concern => limits.All.Any(limit => limit.Role == full[Array.IndexOf(found, concern)]));
         }
     }
+
+    private static bool RefusesReads(ActiveLimit limit) => (limit as ReadRateLimit)?.SinceRefusal <= s_memory;
 
     private bool IsFull(ActiveLimit limit) => limit.Role.IsOfPrefix
         && Math.Max(LeastRoom(limit.Role), _refusals.GetValueOrDefault(limit).Cost) is > 0 and long needed

@@ -1,5 +1,7 @@
 using System.Collections.Concurrent;
 using Grpc.Core;
+using Quorate.Auth;
+using Quorate.Mvcc;
 using Quorate.Mvcc.Watching;
 using Quorate.Protocol;
 using Kind = Quorate.Protocol.Tenants.Limit.Types.Kind;
@@ -30,6 +32,7 @@ internal sealed class TenantLimits
     /// includes the watches that are already open.
     /// </summary>
     private readonly ConcurrentDictionary<string, WatchCounter> _watches = new();
+    private readonly ConcurrentDictionary<Kind, long> _pastRefusals = new();
     private volatile LimitTable? _table;
     private bool _followsKeys;
 
@@ -53,6 +56,36 @@ internal sealed class TenantLimits
     public IReadOnlyList<ActiveLimit> All => _table?.All ?? [];
 
     public int WatchCounterCount => _watches.Count;
+
+    /// <summary>
+    /// Whether a user may learn of a limit, by any route. Root and observers see all limits, and so does everybody while
+    /// authentication is off. Other users see their own, and those of prefixes that they may read as a whole.
+    /// </summary>
+    /// <param name="user">Null if the caller is not authenticated.</param>
+    public bool MaySee(string? user, StoredLimit limit)
+    {
+        if (MaySeeAll(user))
+        {
+            return true;
+        }
+
+        AuthView view = _member.Auth.View;
+        if (user is null || !view.Users.ContainsKey(user))
+        {
+            return false;
+        }
+
+        return limit.IsOfPrefix
+            ? view.PermissionsOf(user)
+                .MayRead(new KeyRange(limit.Subject.ToByteArray(), KeyRanges.EndOfPrefix(limit.Subject.Span)))
+            : limit.User == user;
+    }
+
+    public bool MaySeeAll(string? user) =>
+        _member.Auth.View.MayObserve(user is null ? null : new AuthInfo(user, _member.Auth.Revision));
+
+    /// <summary>Returns the refusals by limits of a kind that have been deleted since the member started.</summary>
+    public long PastRefusalsOf(Kind kind) => _pastRefusals.GetValueOrDefault(kind);
 
     /// <summary>Returns the limits of the user and the prefixes that apply to a request; null if there are none.</summary>
     public List<ActiveLimit>? Of(InternalRaftRequest request) => _table?.LimitsOf(request);
@@ -236,6 +269,11 @@ internal sealed class TenantLimits
                 _followsKeys = true;
                 _member.Keyspace.Changed += (revision, changes) => _table?.Count(revision, changes);
                 _member.Keyspace.Replaced += ForgetSizes;
+            }
+
+            foreach (ActiveLimit deleted in All.Except(limits))
+            {
+                _pastRefusals[deleted.Role.Kind] = PastRefusalsOf(deleted.Role.Kind) + deleted.Refusals;
             }
 
             _table = limits.Count > 0 ? new LimitTable(limits) : null;

@@ -41,6 +41,6 @@ internal sealed class WriteRateLimit(StoredLimit role, TimeProvider time) : Rate
 
     protected override long CostOf(PutRequest put) => 1;
 
-    /// <summary>A transaction with more puts than the bucket holds would never fit, so it is admitted when that is empty.</summary>
+    /// <summary>A transaction with more puts than the bucket holds is admitted when the bucket is empty.</summary>
     private long HighestLevelFor(LimitReservation claim) => Math.Max(0, Role.Max - claim.Cost);
 }

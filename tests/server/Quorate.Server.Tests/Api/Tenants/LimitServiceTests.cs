@@ -1,11 +1,14 @@
 using System.Globalization;
 using System.Net;
 using System.Security.Cryptography;
+using System.Text;
 using Grpc.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.Elections;
 using Quorate.Protocol.Locks;
+using Quorate.Protocol.Observing;
 using Quorate.Protocol.Tenants;
+using Quorate.Protocol.Verdicts;
 using static Quorate.Server.Tests.Api.Calls;
 using Headers = Grpc.Core.Metadata;
 using Kind = Quorate.Protocol.Tenants.Limit.Types.Kind;
@@ -111,15 +114,147 @@ public sealed class LimitServiceTests : IAsyncLifetime
             && Count("request_bytes", "all others") / 100_000 == 1);
         _limits.LimitDelete(Request((Kind.Leases, "a", 0)), root);
         Assert.Equal((3, 0), (Count("calls", "a"), Count("request_bytes", "a") / 1000));
-        Assert.DoesNotContain("user=\"root\"", _server.Metrics.ToString());
+        Assert.DoesNotContain("user=\"root\"", MetricsOf("root"));
 
         _limits.LimitDelete(Request((Kind.Watchers, "a", 0)), LogIn("root"));
-        Assert.DoesNotContain("user=\"a\"", _server.Metrics.ToString());
+        Assert.DoesNotContain("user=\"a\"", MetricsOf("root"));
         Assert.Equal(0, Count("response_bytes", "all others") / 100_000);
 
-        long Count(string name, string user) => (long)double.Parse(_server.Metrics.ToString()!.Split('\n')
+        // A reader without a name has had this user in its sum all along, and that sum must not fall.
+        Assert.Equal(2, Count("response_bytes", "all others", reader: null) / 100_000);
+
+        long Count(string name, string user, string? reader = "root") => (long)double.Parse(MetricsOf(reader).Split('\n')
             .Single(line => line.StartsWith($"quorate_user_{name}_total{{user=\"{user}\"}} ", StringComparison.Ordinal))
             .Split(' ')[^1], CultureInfo.InvariantCulture);
+    }
+
+    [Fact]
+    public async Task The_metrics_name_the_limits_that_their_reader_may_list_and_sum_the_others()
+    {
+        _limits.LimitSet(Request((Kind.Keys, "/a/", 1), (Kind.Keys, "/b/", 2), (Kind.Keys, "/c/", 4), (Kind.Leases, "a", 8)));
+        Enable();
+        string[] sums = ["keys all others 7", "leases all others 8"];
+        string[] all = ["keys /a/ 1", "keys /b/ 2", "keys /c/ 4", "leases a 8"];
+        string[] own = ["keys /a/ 1", "keys all others 6", "leases a 8"];
+
+        Assert.Equal(sums, await ScrapeAsync(null));
+        Assert.Equal(sums, await ScrapeAsync("Bearer nonsense"));
+        Assert.Equal(sums, await ScrapeAsync("Basic !"));
+        Assert.Equal(own, await ScrapeAsync(LogIn("a")[0].Value));
+        Assert.Equal(all, await ScrapeAsync($"Bearer {LogIn("root")[0].Value}"));
+        Assert.Equal(all, await ScrapeAsync(Basic("root:p")));
+        Assert.Equal(own, Maximums(new Documents.DocumentsClient(_server.Channel)
+            .DocumentGet(new DocumentGetRequest { Path = "/metrics" }, LogIn("a")).Body.ToStringUtf8()));
+        Assert.DoesNotContain("user=\"a\"", MetricsOf(null));
+
+        Assert.Equal(sums, await ScrapeAsync(Basic("root:guess")));
+        Assert.Contains("authentication failed",
+            new Protocol.Observing.Calls.CallsClient(_server.Channel).CallList(new CallListRequest(), LogIn("root")).ToString());
+
+        static string Basic(string login) => $"Basic {Convert.ToBase64String(Encoding.UTF8.GetBytes(login))}";
+
+        static string[] Maximums(string text) => [.. text.Split('\n').Select(line => line.Split('"'))
+            .Where(parts => parts[0] == "quorate_limit_max{kind=").Select(parts => $"{parts[1]} {parts[3]}{parts[4][1..]}")];
+
+        async Task<string[]> ScrapeAsync(string? authorization)
+        {
+            using var request = new HttpRequestMessage(HttpMethod.Get, "/metrics");
+            request.Headers.TryAddWithoutValidation("Authorization", authorization);
+            using HttpResponseMessage response = await _server.Http.SendAsync(request);
+            return Maximums(await response.Content.ReadAsStringAsync());
+        }
+    }
+
+    [Fact]
+    public void The_sum_of_refusals_does_not_fall_when_a_limit_is_deleted()
+    {
+        _limits.LimitSet(Request((Kind.Keys, "/a/", 0), (Kind.Keys, "/b/", 0)));
+        Failure(() => _server.Keys.Put(new PutRequest { Key = Bytes("/a/k") }));
+        _limits.LimitDelete(Request((Kind.Keys, "/a/", 0)));
+        Enable();
+        Assert.Contains("quorate_limit_refusals_total{kind=\"keys\",subject=\"all others\"} 1\n", MetricsOf(null));
+    }
+
+    [Fact]
+    public void A_report_names_only_the_full_prefixes_that_its_reader_may_list_also_in_the_reports_of_peers()
+    {
+        _limits.LimitSet(Request((Kind.Keys, "/a/", 0), (Kind.Keys, "/b/", 0)));
+        Failure(() => _server.Keys.Put(new PutRequest { Key = Bytes("/a/k") }));
+        Failure(() => _server.Keys.Put(new PutRequest { Key = Bytes("/b/k") }));
+        Enable();
+        ContactListResponse whole = Report("root");
+        Assert.Equal([true, true], Names(whole));
+        Assert.Equal([true, false], Names(Report("a")));
+
+        var relayed = new ContactListResponse { Contacts = { new Contact { Report = whole } } };
+        Server.Api.Tenants.LimitConcerns.HideFrom("a", relayed, _server.Context.Limits);
+        Assert.Equal([true, false], Names(relayed));
+
+        ContactListResponse Report(string user) => new Contacts.ContactsClient(_server.Channel).ContactList(new(), LogIn(user));
+
+        static bool[] Names(ContactListResponse report) => [report.ToString().Contains("/a/"), report.ToString().Contains("/b/")];
+    }
+
+    [Fact]
+    public async Task Above_its_limit_of_reads_a_user_is_refused_lists_and_large_values_on_every_route()
+    {
+        Headers user = ExceedReadLimit();
+        var list = new RequestOp { RequestRange = new() { Key = Bytes("/a/"), RangeEnd = Bytes("/a0"), KeysOnly = true } };
+        var small = new RequestOp { RequestRange = new() { Key = Bytes("/a/small") } };
+        var nested = new RequestOp { RequestTxn = new() { Success = { list } } };
+        Func<Task>[] reads =
+        [
+            async () => await _server.Keys.RangeAsync(list.RequestRange, user),
+            async () => await _server.Keys.RangeAsync(new(list.RequestRange) { Serializable = true, Limit = 2 }, user),
+            async () => await _server.Keys.RangeAsync(new() { Key = Bytes("/a/large") }, user),
+            () => _server.Keys.RangeStream(list.RequestRange, user).ResponseStream.MoveNext(),
+            async () => await _server.Keys.TxnAsync(new() { Success = { small, small } }, user),
+            async () => await _server.Keys.TxnAsync(new() { Success = { nested } }, user),
+        ];
+        foreach (Func<Task> read in reads)
+        {
+            (int code, string text) = await FailureAsync(read);
+            Assert.Equal(8, code);
+            Assert.Matches("limit exceeded: try again in [0-9.]+s; user \"a\" is limited to 1 read bytes per second$", text);
+        }
+
+        _server.Http.DefaultRequestHeaders.TryAddWithoutValidation("Authorization", user[0].Value);
+        using HttpResponseMessage json =
+            await _server.Http.PostAsync("/v3/kv/range", new StringContent("""{"key":"L2Ev","range_end":"L2Ew"}"""));
+        Assert.Equal(HttpStatusCode.TooManyRequests, json.StatusCode);
+        Assert.InRange(json.Headers.RetryAfter!.Delta!.Value.TotalSeconds, 90_000, 110_000);
+        Assert.Contains("quorate_limit_refusals_total{kind=\"read-bytes-per-second\",subject=\"a\"} 7\n", MetricsOf("a"));
+        Assert.Equal(2, _server.Keys.Range(list.RequestRange, LogIn("root")).Kvs.Count);
+        Assert.Equal((7, Denied), Failure(() => _server.Keys.Range(new() { Key = Bytes("/"), RangeEnd = Bytes("0") }, user)));
+    }
+
+    [Fact]
+    public async Task Above_its_limit_of_reads_a_user_can_still_read_one_small_key_count_write_watch_and_lock()
+    {
+        Headers user = ExceedReadLimit();
+        var list = new RangeRequest { Key = Bytes("/a/"), RangeEnd = Bytes("/a0") };
+        Assert.Single(_server.Keys.Range(new() { Key = Bytes("/a/small") }, user).Kvs);
+        Assert.Equal(2, _server.Keys.Range(new(list) { CountOnly = true }, user).Count);
+        Assert.Single(_server.Keys.Range(new(list)
+        {
+            Limit = 1,
+            SortTarget = RangeRequest.Types.SortTarget.Create,
+            SortOrder = RangeRequest.Types.SortOrder.Descend,
+        }, user).Kvs);
+
+        // As when a mutex finds its own key, the branch that runs has no write.
+        TxnResponse idle = _server.Keys.Txn(new()
+        {
+            Success = { new RequestOp { RequestRange = list } },
+            Failure = { new RequestOp { RequestPut = new() { Key = Bytes("/a/k") } } },
+        }, user);
+        Assert.Equal(2, idle.Responses[0].ResponseRange.Kvs.Count);
+
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> watch = new Watch.WatchClient(_server.Channel).Watch(user);
+        await AskAsync(watch, new WatchRequest { CreateRequest = new() { Key = Bytes("/a/large"), StartRevision = 1 } });
+        Assert.True(await watch.ResponseStream.MoveNext());
+        Assert.Single(watch.ResponseStream.Current.Events);
+        new Protocol.Locks.Lock.LockClient(_server.Channel).Lock(new LockRequest { Name = Bytes("/a/lock") }, user);
     }
 
     /// <summary>Also checks that auth tokens stay valid when the same limits are set again.</summary>
@@ -202,7 +337,7 @@ public sealed class LimitServiceTests : IAsyncLifetime
         (Limit Limit, string Text)[] rows =
         [
             (new Limit { Subject = Bytes("a"), Max = 1 }, "the kind of a limit is not known"),
-            (new Limit { Kind = (Kind)6, Subject = Bytes("a"), Max = 1 }, "the kind of a limit is not known"),
+            (new Limit { Kind = (Kind)7, Subject = Bytes("a"), Max = 1 }, "the kind of a limit is not known"),
             (new Limit { Kind = Kind.Keys, Max = 1 }, "the user or prefix of a limit is empty"),
             (new Limit { Kind = Kind.Keys, Subject = Bytes(new string('a', 1025)), Max = 1 },
                 "the user or prefix of a limit is longer than 1024 bytes"),
@@ -238,6 +373,28 @@ public sealed class LimitServiceTests : IAsyncLifetime
 
     private string[] List(Headers caller) => [.. _limits.LimitList(new LimitRequest(), caller).Limits
         .Select(limit => $"{limit.Kind} {limit.Subject.ToStringUtf8()} {limit.Max}")];
+
+    /// <summary>In one transaction, "a" writes a key of just under 4 KiB, and reads a large one.</summary>
+    private Headers ExceedReadLimit()
+    {
+        _server.Keys.Put(new PutRequest { Key = Bytes("/a/large"), Value = Bytes(new string('v', 100_000)) });
+        _limits.LimitSet(Request((Kind.ReadBytesPerSecond, "a", 1)));
+        Enable();
+        Headers user = LogIn("a");
+        var put = new PutRequest { Key = Bytes("/a/small"), Value = Bytes(new string('v', 4095 - "/a/small".Length)) };
+        _server.Keys.Txn(new()
+        {
+            Success = { new RequestOp { RequestPut = put }, new RequestOp { RequestRange = new() { Key = Bytes("/a/large") } } },
+        }, user);
+        return user;
+    }
+
+    private string MetricsOf(string? reader)
+    {
+        var text = new System.Buffers.ArrayBufferWriter<byte>();
+        _server.Metrics.Write(text, reader);
+        return Encoding.UTF8.GetString(text.WrittenSpan);
+    }
 
     private void Enable() => _auth.AuthEnable(new AuthEnableRequest());
 

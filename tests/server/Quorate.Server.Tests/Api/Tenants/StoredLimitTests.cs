@@ -12,6 +12,7 @@ public sealed class StoredLimitTests
 {
     [Theory]
     [InlineData(Kind.WritesPerSecond, "61", 100, "quorate-limit:writes-per-second=100:a")]
+    [InlineData(Kind.ReadBytesPerSecond, "61", 100, "quorate-limit:read-bytes-per-second=100:a")]
     [InlineData(Kind.Watchers, "C3A9", 0, "quorate-limit:watchers=0:é")]
     [InlineData(Kind.Leases, "613A623D", 5, "quorate-limit:leases=5:a:b=")]
     [InlineData(Kind.Bytes, "2F00FF2022252F", long.MaxValue, "quorate-limit:bytes=9223372036854775807:/%00%FF%20%22%25/")]

@@ -1,3 +1,4 @@
+using Quorate.Mvcc.Reading;
 using Quorate.Protocol;
 using Quorate.Raft.Messages;
 using Quorate.Server.Api.Calls;
@@ -89,7 +90,7 @@ public sealed class TenantLimitsTests
     [InlineData("keys=2:/a/", "The prefix \"/a/\" is at its limit of 2 keys")]
     public void A_prefix_without_room_is_a_concern_at_every_member_until_it_has_room(string limit, string text)
     {
-        new FullPrefixMonitor(_machine.Running, Limits).Start();
+        new ReachedLimitMonitor(_machine.Running, Limits).Start();
         Set(limit, "keys=0:/frozen/", "leases=0:u");
         Assert.True(Passes(Put("/a/1")));
         Assert.Empty(ConcernsAfter(seconds: 5));
@@ -108,7 +109,7 @@ public sealed class TenantLimitsTests
     [Fact]
     public void A_prefix_that_has_refused_a_write_is_a_concern_for_some_minutes_or_until_its_limit_is_gone()
     {
-        new FullPrefixMonitor(_machine.Running, Limits).Start();
+        new ReachedLimitMonitor(_machine.Running, Limits).Start();
         Set("bytes=900:/a/");
         Assert.False(Passes(Put("/a/k")));
         Assert.Single(ConcernsAfter(seconds: 0));
@@ -124,13 +125,13 @@ public sealed class TenantLimitsTests
     [Fact]
     public void Many_full_prefixes_with_long_names_leave_room_in_the_report_of_a_member()
     {
-        new FullPrefixMonitor(_machine.Running, Limits).Start();
+        new ReachedLimitMonitor(_machine.Running, Limits).Start();
         Set([.. Enumerable.Range(0, 10).Select(number => $"bytes=1:/{number}{new string('x', 1000)}")]);
 
         IReadOnlyList<Concern> concerns = ConcernsAfter(seconds: 5);
 
         Assert.Equal(4, concerns.Count);
-        Assert.StartsWith("More prefixes are at their limits", concerns[^1].Text);
+        Assert.StartsWith("More prefixes or users are at their limits", concerns[^1].Text);
         Assert.InRange(_machine.Running.Report.CalculateSize(), 0, 1200);
     }
 
@@ -273,6 +274,72 @@ public sealed class TenantLimitsTests
         Assert.Equal([true, true, false], [Passes(Put("k")), Passes(Grant(1)), Passes(Put("k"))]);
     }
 
+    [Fact]
+    public void A_refused_write_passes_after_the_time_that_its_refusal_names()
+    {
+        Set("writes-per-second=1:u");
+        Assert.True(Passes(Put("k")));
+        TimeSpan wait = Assert.Throws<EtcdException>(() => _cluster.Wait(Begin(Put("k")))).RetryAfter!.Value;
+        _cluster.RunFor(wait / 2);
+        Assert.False(Passes(Put("k")));
+        _cluster.RunFor(wait / 2);
+        Assert.True(Passes(Put("k")));
+    }
+
+    [Fact]
+    public void A_user_who_lists_in_a_loop_gets_its_limit_although_each_list_is_ten_times_as_large()
+    {
+        Assert.All(Enumerable.Range(0, 10), number => Assert.True(Passes(Put($"/a/{number}"))));
+        Set("read-bytes-per-second=1000:u");
+        long bytes = 0;
+        for (int step = 0; step < 400; step++)
+        {
+            _cluster.RunFor(TimeSpan.FromSeconds(0.5));
+            bytes += Record.Exception(() => Read("/a/", "/a0")) is null ? 10 * 936 : 0;
+        }
+
+        Assert.InRange(bytes / 200, 900, 1100);
+    }
+
+    [Fact]
+    public void Small_reads_count_but_leave_a_debt_of_at_most_one_second()
+    {
+        Assert.True(Passes(Put("/a/1")) && Passes(Put("/a/2")));
+        Set("read-bytes-per-second=1000:u");
+        Assert.All(Enumerable.Range(0, 100), _ => Read("/a/1"));
+
+        TimeSpan wait = Assert.Throws<EtcdException>(() => Read("/a/", "/a0")).RetryAfter!.Value;
+
+        Assert.Equal(1, wait.TotalSeconds, 0.01);
+        _cluster.RunFor(wait);
+        Read("/a/", "/a0");
+    }
+
+    [Theory]
+    [InlineData(RangeRequest.Types.SortTarget.Key)]
+    [InlineData(RangeRequest.Types.SortTarget.Mod)]
+    public void A_list_is_refused_after_the_first_step_of_its_planning(RangeRequest.Types.SortTarget order)
+    {
+        Assert.All(Enumerable.Range(0, 200), number => Assert.True(Passes(Put($"/a/{number}"))));
+        Set("read-bytes-per-second=0:u");
+        using LazyResponse list =
+            _machine.Running.Keyspace.BeginRange(new() { Key = Bytes("/a/"), RangeEnd = Bytes("/a0"), SortTarget = order });
+
+        Assert.False(list.TryPlanAtOnce());
+
+        Assert.Null(Assert.Throws<EtcdException>(() => Limits.ReadLimitOf("u")!.Check(list)).RetryAfter);
+    }
+
+    [Fact]
+    public void Only_a_refusal_of_a_read_that_follows_closely_on_another_is_delayed()
+    {
+        Set("read-bytes-per-second=0:u");
+        ReadRateLimit limit = Limits.ReadLimitOf("u")!;
+        Assert.Equal([true, false], [limit.PaceRefusalAsync().IsCompleted, limit.PaceRefusalAsync().IsCompleted]);
+        _cluster.RunFor(TimeSpan.FromSeconds(1));
+        Assert.True(limit.PaceRefusalAsync().IsCompleted);
+    }
+
     /// <summary>
     /// A lease ends by revocation or expiry. It counts towards the lease limit no matter which member granted it.
     /// </summary>
@@ -340,6 +407,13 @@ public sealed class TenantLimitsTests
     {
         Assert.All(limits, limit => Assert.True(Passes(Role(limit))));
         Measure();
+    }
+
+    private void Read(string key, string end = "")
+    {
+        using LazyResponse response = _machine.Running.Keyspace.BeginRange(new() { Key = Bytes(key), RangeEnd = Bytes(end) });
+        response.Plan();
+        Limits.ReadLimitOf("u")!.Admit(response, mayRefuse: true);
     }
 
     private IReadOnlyList<Concern> ConcernsAfter(int seconds)
