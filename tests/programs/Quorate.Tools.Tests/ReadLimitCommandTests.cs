@@ -61,6 +61,19 @@ public sealed class ReadLimitCommandTests : IAsyncLifetime
         Assert.DoesNotContain("team", status);
     }
 
+    [Fact]
+    public async Task The_limit_is_shown_exported_and_deleted_with_the_others_of_its_user()
+    {
+        await RunAsync("--user=root:p limit set user other --leases=1");
+        Assert.Matches("^user \"team\" read-bytes-per-second: .*B of 1 B\n$",
+            (await RunAsync("--user=root:p limit get user team")).Output);
+        Assert.Contains("""{"user": "team", "read-bytes-per-second": 1}""", (await RunAsync("--user=root:p auth export")).Output);
+
+        Assert.Equal("user \"team\" read-bytes-per-second: deleted\n",
+            (await RunAsync("--user=root:p limit delete user team")).Output);
+        Assert.Equal(0, (await RunAsync("--user=team:p get /a/ --prefix")).Code);
+    }
+
     private Task<(int Code, string Output, string Error)> RunAsync(string line) =>
         InProcessEtcdctl.RunAsync([$"--endpoints={_cluster.Endpoints[0]}", "--command-timeout=1m", .. line.Split(' ')]);
 }
