@@ -46,7 +46,7 @@ public sealed class ConsoleTests
     [Fact]
     [Interop]
     public Task Daily_work_on_keys_leases_and_users_succeeds_in_the_console_of_a_member() =>
-        WorkAsync(Programs.Etcd, "member", "askedLogin", "moveAtRateLimit");
+        WorkAsync(Programs.Etcd, "member", "askedLogin", "searchAtRateLimit", "moveAtRateLimit");
 
     [Fact]
     [Interop]

@@ -187,3 +187,16 @@ export async function newBinaryKey() {
   await page.locator('.value').waitFor();
   assert.equal((await call('/v3/kv/range', { key: base64(Buffer.from('/w/new/\xff\\/a', 'latin1')) })).count, '1');
 }
+
+/** A search above the user's limit of reads is slowed down, and looks at all keys. Only Quorate has such limits. */
+export async function searchAtRateLimit() {
+  await putAll({ ...numbered('/w/heavy/', 7, 'hay'.repeat(20_000)), '/w/heavy/last': 'needle' });
+  const page = await openAs('ann', 'keys?prefix=/w/heavy/');
+  await item(page, 'last').waitFor();
+  const limits = [{ kind: 'READ_BYTES_PER_SECOND', subject: base64('ann'), max: 100_000 }];
+  await call('/v3/limit/set', { limits });
+  await page.getByLabel('Filter').fill('needle');
+  await page.getByLabel('Search values too').check();
+  await page.getByText(/^1 of 8 keys have “needle”$/).waitFor();
+  await call('/v3/limit/delete', { limits });
+}
