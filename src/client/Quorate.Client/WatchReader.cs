@@ -312,8 +312,14 @@ internal sealed class WatchReader : IDisposable
     /// the watch then needs a new stream, because this one would not show the next loss of the leader.
     /// </summary>
     /// <exception cref="TimeoutException">A member accepted the connection but did not start the watch in time.</exception>
-    private Task<bool> MoveNextAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream)
+    private ValueTask<bool> MoveNextAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream)
     {
+        if (_isStarted && !_isOpening && _leaderlessSince is null && stream.ResponseStream is WatchSubscription direct)
+        {
+            // None of the limits below applies to a running watch, so it needs no task.
+            return direct.NextAsync();
+        }
+
         // The stream was opened with the cancellation token, so it ends with it. Passing the token again would only cost time.
         Task<bool> next = stream.ResponseStream.MoveNext(CancellationToken.None);
         if (_isOpening && Cluster.TokenStalls.MayStall(_route!.Token))
@@ -322,7 +328,7 @@ internal sealed class WatchReader : IDisposable
         }
 
         _isOpening = false;
-        return _leaderlessSince is null && (next.IsCompleted || StartTimeLeft is null) ? next : LimitAsync(next);
+        return new(_leaderlessSince is null && (next.IsCompleted || StartTimeLeft is null) ? next : LimitAsync(next));
     }
 
     private async Task<bool> LimitAsync(Task<bool> next)

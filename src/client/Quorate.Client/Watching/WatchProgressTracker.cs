@@ -43,7 +43,11 @@ internal sealed class WatchProgressTracker(TimeProvider time, Action<WatchReques
                 (_accepted, _candidate) = (_candidate ?? _accepted, new(response.Header, confirmations, time.GetTimestamp()));
             }
 
-            _asked.ToList().ForEach(asker => asker.Owner!.Deliver(response));
+            foreach (ServerSideWatch asker in _asked)
+            {
+                asker.Owner!.Deliver(response);
+            }
+
             _asked.Clear();
         }
         else if (watch is not null && response.Events is [var first, ..])

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Grpc.Core.Interceptors;
 using Quorate.Protocol;
@@ -30,9 +31,12 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
     private const int LargeEventBytes = 1024;
 
     private readonly LinkedList<(WatchResponse Response, long Size, int Message)> _unread = new();
+    private readonly ArrivalSignal _arrival = new();
+
+    /// <summary>An empty node of <c>_unread</c>. A reader that keeps up needs no other.</summary>
+    private LinkedListNode<(WatchResponse Response, long Size, int Message)>? _spare;
     private CallOptions _options;
     private CancellationTokenRegistration _cancellation;
-    private TaskCompletionSource? _arrival;
     private RpcException? _failure;
     private ResponseHeader? _reached;
     private ServerSideWatch? _watch;
@@ -154,16 +158,34 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
 
     public Task CompleteAsync() => Task.CompletedTask;
 
+    /// <param name="cancellationToken">Ends the whole call, as in gRPC's own reader.</param>
     public async Task<bool> MoveNext(CancellationToken cancellationToken)
+    {
+        using CancellationTokenRegistration ending =
+            cancellationToken.UnsafeRegister(static self => ((WatchSubscription)self!).Cancel(), this);
+        bool hasResponse = await NextAsync().ConfigureAwait(false);
+        if (!hasResponse)
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+        }
+
+        return hasResponse;
+    }
+
+    /// <summary>Like <see cref="MoveNext"/>, without an allocation, for a caller that awaits the result once.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<bool> NextAsync()
     {
         while (true)
         {
-            Task arrival;
+            ValueTask arrival;
             lock (streams.Lock)
             {
                 if (_unread.First?.Value is var (response, size, _))
                 {
                     Current = response;
+                    _spare = _unread.First;
+                    _spare.Value = default;
                     _unread.RemoveFirst();
                     streams.Memory.Count(this, -size);
                     if (Backlog > 0 && Backlog == UnreadBytes)
@@ -182,10 +204,10 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
 
                 Current = null!;
                 IsWaiting |= _watch is { Number: > 0 };
-                arrival = (_arrival = new(TaskCreationOptions.RunContinuationsAsynchronously)).Task;
+                arrival = _arrival.WaitAsync();
             }
 
-            await arrival.WaitAsync(cancellationToken).ConfigureAwait(false);
+            await arrival.ConfigureAwait(false);
         }
 
         _isDrained = true;
@@ -253,9 +275,11 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
         long size = IsWaiting || response.Created ? 0 : response.CalculateSize() + (Overhead * (1L + response.Events.Count));
         size = Math.Min(size, streams.Memory.MaxCharge);
         IsWaiting &= response.Created;
-        _unread.AddLast((response, size, _messages));
+        _unread.AddLast(_spare ?? new(default));
+        _unread.Last!.Value = (response, size, _messages);
+        _spare = null;
         streams.Memory.Count(this, size, isBacklog || Backlog > 0 ? size : 0);
-        _arrival?.TrySetResult();
+        _arrival.Wake();
     }
 
     /// <summary>
@@ -322,7 +346,7 @@ internal sealed class WatchSubscription(WatchStreamPool streams, WatchEndpointAn
         {
             (_hasEnded, _failure, IsDisplaced, Group) = (true, failure, nextGroup is not null, nextGroup ?? Group);
             _reached = watch?.Stream.Remove(watch) ?? _reached;
-            _arrival?.TrySetResult();
+            _arrival.Wake();
         }
     }
 
