@@ -48,11 +48,11 @@ public class EtcdSession : IAsyncDisposable
     /// </summary>
     /// <exception cref="EtcdException">The session was lost.</exception>
     public virtual Task<EtcdLock> LockAsync(string name, CancellationToken cancellation = default) =>
-        EtcdLock.OfAsync(AcquireAsync(name, "", CancellationToken.None, cancellation))!;
+        EtcdLock.OfAsync(AcquireAsync(name, value: default, CancellationToken.None, cancellation))!;
 
     /// <summary>Acquires a lock if it is free. Returns null if another process or task holds it.</summary>
     public virtual Task<EtcdLock?> TryLockAsync(string name, CancellationToken cancellation = default) =>
-        EtcdLock.OfAsync(AcquireAsync(name, "", LockQueueEntry.NoWait, cancellation));
+        EtcdLock.OfAsync(AcquireAsync(name, value: default, LockQueueEntry.NoWait, cancellation));
 
     /// <summary>
     /// Waits until this process is the leader of the election with this name. Tasks that share this session wait for each other.

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Grpc.Core;
 using Quorate.Client.Connections;
 using Quorate.Client.Leasing;
@@ -69,7 +70,8 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
     /// <returns>
     /// The result of the transaction, whose second response is that of <c>read</c>; null if <c>mayReplace</c> returned false.
     /// </returns>
-    public async Task<TxnResponse?> PutAsync(EtcdBytes value, Func<EtcdPair?, bool> mayReplace, RangeRequest? read,
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<TxnResponse?> PutAsync(EtcdBytes value, Func<EtcdPair?, bool> mayReplace, RangeRequest? read,
         CancellationToken cancellation)
     {
         RequestOp[] reads = read is null ? [] : [new() { RequestRange = read }];
@@ -125,7 +127,8 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
     /// Deletes the key. The request requires the key's creation revision, so a delayed copy cannot delete a later key with the
     /// same name. If that revision is not known, the key is read first, and left alone unless it has this session's lease.
     /// </summary>
-    public async Task DeleteAsync(CancellationToken cancellation)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    public async ValueTask DeleteAsync(CancellationToken cancellation)
     {
         long created = CreateRevision;
         if (created == 0)
@@ -206,7 +209,8 @@ internal sealed class LeasedKey(EtcdSession session, EtcdBytes key)
     }
 
     /// <param name="creates">The transaction creates the key if it does not exist.</param>
-    private async Task<TxnResponse> CommitAsync(TxnRequest transaction, bool creates, CancellationToken cancellation)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<TxnResponse> CommitAsync(TxnRequest transaction, bool creates, CancellationToken cancellation)
     {
         List<Task> attempts = [];
         try

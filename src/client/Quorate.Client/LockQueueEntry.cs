@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Quorate.Client.Connections;
 using Quorate.Client.Leasing;
 using Quorate.Protocol;
@@ -30,6 +31,7 @@ internal sealed class LockQueueEntry
     private readonly CancellationTokenSource _left = new();
     private readonly Lock _leaving = new();
     private readonly int _interruptions;
+    private EtcdBytes _name;
     private LeasedKey? _key;
     private long _lastCreated;
     private ITimer? _watchTimer;
@@ -44,7 +46,7 @@ internal sealed class LockQueueEntry
         _turn = Client.FullKey(queue.Range.First);
         _end = session.Lease.End.CreateDependent();
         _interruptions = session.Lease.Interruptions;
-        Key = queue.KeyOf(session.LeaseId);
+        _name = queue.KeyOf(session.LeaseId);
     }
 
     /// <summary>
@@ -52,7 +54,7 @@ internal sealed class LockQueueEntry
     /// </summary>
     public static CancellationToken NoWait => new(canceled: true);
 
-    public string Key { get; private set; }
+    public string Key => _name.ToString();
 
     /// <summary>The creation revision of the key.</summary>
     public long Revision { get; private set; }
@@ -64,7 +66,7 @@ internal sealed class LockQueueEntry
     public long AcquiredAt { get; private set; }
 
     /// <summary>A condition that is true while the key exists and belongs to this entry.</summary>
-    public Condition IsHeld => Condition.CreateRevision((EtcdBytes)Key, Comparison.Equal, Revision);
+    public Condition IsHeld => Condition.CreateRevision(_name, Comparison.Equal, Revision);
 
     /// <summary>
     /// Cancelled if the session ends or somebody else removes the key before the entry has left; <c>LeaveAsync</c> says whether
@@ -177,11 +179,11 @@ internal sealed class LockQueueEntry
         {
             if (await TryDeleteAsync(_key).ConfigureAwait(false))
             {
-                _session.UnusedLockKeyCleaner.Release(Key, Math.Max(_lastCreated, _key.CreateRevision), _interruptions);
+                _session.UnusedLockKeyCleaner.Release(_name, Math.Max(_lastCreated, _key.CreateRevision), _interruptions);
             }
             else
             {
-                _session.UnusedLockKeyCleaner.Retire(Key);
+                _session.UnusedLockKeyCleaner.Retire(_name);
             }
         }
 
@@ -222,7 +224,8 @@ internal sealed class LockQueueEntry
     }
 
     /// <summary>Tries to delete the key. Returns true only if it is gone and no delayed put can create it again.</summary>
-    private async Task<bool> TryDeleteAsync(LeasedKey key)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<bool> TryDeleteAsync(LeasedKey key)
     {
         if (!key.MayExist && !_session.IsResumed)
         {
@@ -253,10 +256,10 @@ internal sealed class LockQueueEntry
         }
     }
 
-    private async Task<bool> EnterAsync(EtcdBytes value, CancellationToken wait, CancellationToken cancellation)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<bool> EnterAsync(EtcdBytes value, CancellationToken wait, CancellationToken cancellation)
     {
-        using var stop = CancellationTokenSource.CreateLinkedTokenSource(cancellation, _end.Token);
-        stop.Token.ThrowIfCancellationRequested();
+        ThrowIfStopped(cancellation);
         _hasTurn = _session.Lease.Turns.TryEnter(_turn);
         if (!_hasTurn)
         {
@@ -265,32 +268,44 @@ internal sealed class LockQueueEntry
                 return false;
             }
 
+            using CancellationTokenSource stop = LinkToEnd(cancellation);
             await _session.Lease.Turns.WaitAsync(_turn, stop.Token).ConfigureAwait(false);
             _hasTurn = true;
         }
 
-        string usualKey = await FindInheritedKeyAsync(stop.Token).ConfigureAwait(false) ?? Key;
+        EtcdBytes usualKey = _session.IsResumed ? await FindInheritedKeyAsync(cancellation).ConfigureAwait(false) : _name;
         TxnResponse put = await PutAsync(usualKey, value).ConfigureAwait(false);
         (Revision, AcquiredAt) = (_key!.CreateRevision, put.Header.Revision);
-        _watchTimer = Client.Options.TimeProvider.CreateTimer(_ => Watch(), null, s_watchDelay, Timeout.InfiniteTimeSpan);
+        _watchTimer = Client.Options.TimeProvider.CreateTimer(static self => ((LockQueueEntry)self!).Watch(), this,
+            s_watchDelay, Timeout.InfiniteTimeSpan);
         bool isHeld = put.Responses[1].ResponseRange.Count <= _queue.MaxHolders
-            || await WaitAsync(_key, wait, stop.Token).ConfigureAwait(false);
-        cancellation.ThrowIfCancellationRequested();
-        _end.Token.ThrowIfCancellationRequested();
+            || await WaitAsync(_key, wait, cancellation).ConfigureAwait(false);
+        ThrowIfStopped(cancellation);
         return isHeld;
     }
+
+    private void ThrowIfStopped(CancellationToken cancellation)
+    {
+        cancellation.ThrowIfCancellationRequested();
+        _end.Token.ThrowIfCancellationRequested();
+    }
+
+    /// <summary>Returns a source that is cancelled by the caller, and by the loss of the session or the key.</summary>
+    private CancellationTokenSource LinkToEnd(CancellationToken cancellation) =>
+        CancellationTokenSource.CreateLinkedTokenSource(cancellation, _end.Token);
 
     /// <summary>
     /// Puts the key and counts the keys of the queue, so one call is enough to get a free lock. The caller cannot cancel it,
     /// because its answer tells whether there is a key to delete.
     /// </summary>
-    private async Task<TxnResponse> PutAsync(string usualKey, EtcdBytes value)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<TxnResponse> PutAsync(EtcdBytes usualKey, EtcdBytes value)
     {
         var count = new RangeRequest { Key = _queue.Range.Key, RangeEnd = _queue.Range.End, CountOnly = true };
         while (true)
         {
-            (Key, _lastCreated) = _session.UnusedLockKeyCleaner.Take(usualKey);
-            _key = new LeasedKey(_session, Key);
+            (_name, _lastCreated) = _session.UnusedLockKeyCleaner.Take(usualKey);
+            _key = new LeasedKey(_session, _name);
             TxnResponse put = (await _key.PutAsync(value, _ => true, count, _end.Token).ConfigureAwait(false))!;
             if (_key.CreateRevision > _lastCreated || _key.CreateRevision == put.Header.Revision)
             {
@@ -300,35 +315,33 @@ internal sealed class LockQueueEntry
             // This put did not create the key, and the key is no newer than at its last release, so a restore has brought back
             // the key of an earlier entry. Its revision is too old to be a fencing token, so give up this key's name, and put a
             // new key under another one.
-            _session.UnusedLockKeyCleaner.Retire(Key);
+            _session.UnusedLockKeyCleaner.Retire(_name);
         }
     }
 
     /// <summary>
     /// Finds the key that the earlier owner of a resumed session has left in the queue, so that this entry can keep its position;
-    /// null if there is none. It searches by prefix, because that key may be NAME/LEASE with a suffix.
+    /// the usual key if there is none. It searches by prefix, because that key may be NAME/LEASE with a suffix.
     /// </summary>
-    private async Task<string?> FindInheritedKeyAsync(CancellationToken cancellation)
+    private async Task<EtcdBytes> FindInheritedKeyAsync(CancellationToken cancellation)
     {
-        if (!_session.IsResumed)
-        {
-            return null;
-        }
-
-        IReadOnlyList<EtcdPair> pairs = await ReadOwnKeysAsync(cancellation).ConfigureAwait(false);
+        using CancellationTokenSource stop = LinkToEnd(cancellation);
+        IReadOnlyList<EtcdPair> pairs = await ReadOwnKeysAsync(stop.Token).ConfigureAwait(false);
         return pairs.Where(pair => pair.Lease == _session.LeaseId && _queue.IsEntry(pair)
-            && !_session.UnusedLockKeyCleaner.IsRetired(pair.Key)).MinBy(pair => pair.CreateRevision)?.KeyText;
+            && !_session.UnusedLockKeyCleaner.IsRetired(pair.Key)).MinBy(pair => pair.CreateRevision)?.KeyText ?? Key;
     }
 
     private Task<IReadOnlyList<EtcdPair>> ReadOwnKeysAsync(CancellationToken cancellation) =>
-        Client.AtAllowedRateAsync(() => Client.GetPrefixAsync(Key, cancellation), cancellation);
+        Client.AtAllowedRateAsync(() => Client.GetPrefixAsync(_name, cancellation), cancellation);
 
     /// <summary>
     /// Waits until the entry holds the lock, and returns true. Once <paramref name="wait"/> is cancelled, it reads the queue one
     /// last time, and returns false if the lock is still taken.
     /// </summary>
-    private async Task<bool> WaitAsync(LeasedKey key, CancellationToken wait, CancellationToken stop)
+    private async Task<bool> WaitAsync(LeasedKey key, CancellationToken wait, CancellationToken cancellation)
     {
+        using CancellationTokenSource stopping = LinkToEnd(cancellation);
+        CancellationToken stop = stopping.Token;
         using var either = CancellationTokenSource.CreateLinkedTokenSource(wait, stop);
         var backoff = new Backoff(Client.Options.TimeProvider);
         while (true)

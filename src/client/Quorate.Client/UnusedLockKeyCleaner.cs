@@ -43,13 +43,13 @@ internal sealed class UnusedLockKeyCleaner(EtcdSession session)
     /// make a name that is not.
     /// </summary>
     /// <returns>The key, and the creation revision with which it was last released; 0 if none is remembered.</returns>
-    public (string Key, long LastCreated) Take(string usualKey)
+    public (EtcdBytes Key, long LastCreated) Take(EtcdBytes usualKey)
     {
         lock (Released)
         {
             // The suffix is the number of retired keys. It cannot name a retired key, because retiring a key with this suffix
             // raises that number, and the number never falls.
-            string key = IsRetired(usualKey) ? $"{usualKey}-{Retired.Count}" : usualKey;
+            EtcdBytes key = IsRetired(usualKey) ? EtcdBytes.FromString($"{usualKey}-{Retired.Count}") : usualKey;
             Released.Remove(session.Client.FullKey(key), out long created);
             return (key, created);
         }
@@ -59,7 +59,7 @@ internal sealed class UnusedLockKeyCleaner(EtcdSession session)
     /// How often the renewal of the lease had been interrupted before the key was taken. If that count has grown since, the
     /// cluster may have been restored, so the keys are checked at once.
     /// </param>
-    public void Release(string key, long created, int interruptions)
+    public void Release(EtcdBytes key, long created, int interruptions)
     {
         lock (Released)
         {

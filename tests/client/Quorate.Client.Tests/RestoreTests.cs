@@ -159,7 +159,7 @@ public sealed class RestoreTests : MemberTests
         await Assert.ThrowsAsync<EtcdException>(() => UpdateAsync("newer"));
         await key.WaitUntilAsync(_ => false, default).WaitAsync(s_limit);
 
-        Task UpdateAsync(string value) => key.PutAsync(value, _ => true, read: null, default);
+        Task UpdateAsync(string value) => key.PutAsync(value, _ => true, read: null, default).AsTask();
     }
 
     private static async Task<TestMember> RestoreAsync(Relay relay, Func<EtcdClient, Task> fill)

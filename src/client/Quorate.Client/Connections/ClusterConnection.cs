@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Client.Namespacing;
@@ -114,7 +115,7 @@ internal class ClusterConnection : IAsyncDisposable
     public Task<TAnswer> CallAsync<TRequest, TAnswer>(TRequest request,
         Func<CallInvoker, CallOptions, TRequest, AsyncUnaryCall<TAnswer>> call, bool isRead, TimeSpan? timeout,
         CancellationToken cancellation, KeyNamespace? keys = null) =>
-        RetryAsync(request, call, isRead, needsToken: true, new Deadline(Options, timeout), keys, cancellation);
+        RetryAsync(request, call, isRead, needsToken: true, new Deadline(Options, timeout), keys, cancellation).AsTask();
 
     /// <summary>Opens a stream. It also returns the endpoint, so that the caller can report a failure of the stream.</summary>
     /// <param name="limit">How long to wait for a ready connection; null for the call timeout.</param>
@@ -335,7 +336,8 @@ internal class ClusterConnection : IAsyncDisposable
     private static int MostTokensFor(RpcException error) =>
         ErrorTable.KindOf(error.Status.Detail) == EtcdErrorKind.AuthOldRevision ? MostAuthChanges : MostTokens;
 
-    private async Task<TAnswer> RetryAsync<TRequest, TAnswer>(TRequest request,
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<TAnswer> RetryAsync<TRequest, TAnswer>(TRequest request,
         Func<CallInvoker, CallOptions, TRequest, AsyncUnaryCall<TAnswer>> call, bool isRead, bool needsToken, Deadline deadline,
         KeyNamespace? keys, CancellationToken cancellation)
     {

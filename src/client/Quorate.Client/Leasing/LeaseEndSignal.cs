@@ -17,7 +17,7 @@ internal sealed class LeaseEndSignal(ClientLog log, DedicatedThreadTimers? urgen
 
     private readonly Lock _lock = new();
     private readonly CancellationTokenSource _source = new();
-    private readonly HashSet<LeaseEndSignal> _dependents = [];
+    private HashSet<LeaseEndSignal>? _dependents;
     private LeaseEndSignal? _cause;
     private volatile bool _isLoss;
     private bool _isRaised;
@@ -50,7 +50,7 @@ internal sealed class LeaseEndSignal(ClientLog log, DedicatedThreadTimers? urgen
             }
             else
             {
-                _dependents.Add(dependent);
+                (_dependents ??= []).Add(dependent);
             }
 
             return dependent;
@@ -63,7 +63,7 @@ internal sealed class LeaseEndSignal(ClientLog log, DedicatedThreadTimers? urgen
         {
             lock (cause._lock)
             {
-                cause._dependents.Remove(this);
+                cause._dependents?.Remove(this);
             }
         }
     }
@@ -88,7 +88,7 @@ internal sealed class LeaseEndSignal(ClientLog log, DedicatedThreadTimers? urgen
                 _ = CancelAsync();
             }
 
-            foreach (LeaseEndSignal dependent in _dependents)
+            foreach (LeaseEndSignal dependent in _dependents ?? Enumerable.Empty<LeaseEndSignal>())
             {
                 dependent.Raise(isLoss);
             }

@@ -48,7 +48,7 @@ internal sealed class GuardedChannel : IDisposable
         {
             HttpResponseMessage response = await base.SendAsync(request, cancellationToken).ConfigureAwait(false);
             HttpContent content = response.Content;
-            Stream body = await content.ReadAsStreamAsync(CancellationToken.None).ConfigureAwait(false);
+            Stream body = content.ReadAsStream(CancellationToken.None);
             response.Content = new StreamContent(
                 new MessageDivertingStream(body, response.Headers, diverted, maxBytes, findBudget?.Invoke()));
             if (content.Headers.NonValidated.TryGetValues("Content-Type", out HeaderStringValues type))
