@@ -234,7 +234,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         // Log in again if a member has refused the token: it may have expired, or the member has started from a snapshot and does
         // not know earlier tokens. A login needs a leader, so it is not tried if all members that answer have none.
         TimeProvider time = client.Options.TimeProvider;
-        if (errors.Any(error => ClusterConnection.IsStale(error.Message))
+        if (errors.Any(error => ClusterConnection.IsStale(error.Detail))
             && (answers.Count == 0 || answers.Any(each => each.Status.Leader != 0))
             && (_loggedInAt is not { } last || time.GetElapsedTime(last) >= s_loginInterval) && client.ForgetToken(token))
         {

@@ -126,7 +126,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
             Wait(error.Advice is null ? error.Message : $"{error.Message} ({error.Advice})");
             return false;
         }
-        catch (EtcdException error) when (ClusterConnection.IsStale(error.Message) && observer.CanLogIn)
+        catch (EtcdException error) when (ClusterConnection.IsStale(error.Detail) && observer.CanLogIn)
         {
             return false;
         }

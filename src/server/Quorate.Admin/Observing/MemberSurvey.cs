@@ -33,7 +33,7 @@ internal static class MemberSurvey
             await using var calls = new DirectMemberCalls(client);
             string? token = client.Token;
             await Task.WhenAll(urls.Select(url => AskAsync(calls, url))).ConfigureAwait(false);
-            if (round == 0 && errors.Values.Any(error => ClusterConnection.IsStale(error.Message)) && client.ForgetToken(token))
+            if (round == 0 && errors.Values.Any(error => ClusterConnection.IsStale(error.Detail)) && client.ForgetToken(token))
             {
                 await client.AuthenticateAsync(null, cancellation).ConfigureAwait(false);
                 errors.Clear();

@@ -272,9 +272,9 @@ internal sealed class JoinNetwork : IJoinNetwork
     private static bool IsAboutCertificate(Exception cause) =>
         TlsAlert.CodeOf(cause) is { } alert ? TlsAlert.IsAboutCertificate(alert) : CertificateTrust.IsRefusal(cause.Message);
 
-    private static bool NeedsLogin(EtcdException error) => ClusterConnection.IsStale(error.Message)
+    private static bool NeedsLogin(EtcdException error) => ClusterConnection.IsStale(error.Detail)
         || error.Kind is EtcdErrorKind.PermissionDenied or EtcdErrorKind.UserNotFound
-        || error.Message.StartsWith("auth: ", StringComparison.Ordinal);
+        || error.Detail.StartsWith("auth: ", StringComparison.Ordinal);
 
     /// <summary>
     /// Whether the password may be sent to an endpoint. Calls without it go to any URL, because they carry no secret, and a
