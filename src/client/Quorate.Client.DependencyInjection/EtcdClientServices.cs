@@ -26,7 +26,7 @@ public static class EtcdClientServices
 
     /// <summary>
     /// Adds a health check that reads a key with the registered client. It is degraded while a registered cache of that client,
-    /// or settings from etcd, are not current.
+    /// or settings from etcd, are not current. For a keyed client, only settings that share an endpoint with it count.
     /// </summary>
     /// <param name="key">The key of the client among several registered clients; null for the client without a key.</param>
     public static IHealthChecksBuilder AddEtcd(this IHealthChecksBuilder checks, string name = "etcd", object? key = null,
@@ -36,13 +36,22 @@ public static class EtcdClientServices
     private static EtcdHealthCheck CreateCheck(IServiceProvider provider, object? key)
     {
         IEnumerable<IClusterCopy> settings = SettingsIn(provider.GetService<IConfiguration>());
-        return key is null
-            ? new(provider.GetRequiredService<EtcdClient>()) { Copies = [.. provider.GetServices<IClusterCopy>(), .. settings] }
-            : new(provider.GetRequiredKeyedService<EtcdClient>(key))
+        if (key is null)
+        {
+            return new(provider.GetRequiredService<EtcdClient>())
             {
-                Copies = [.. provider.GetKeyedServices<IClusterCopy>(key), .. settings],
+                Copies = [.. provider.GetServices<IClusterCopy>(), .. settings],
             };
+        }
+
+        // Settings have a client of their own, without a key, so only the addresses tell where they belong.
+        EtcdClient client = provider.GetRequiredKeyedService<EtcdClient>(key);
+        settings = settings.Where(each => AddressesOf(each.ClientOptions).Intersect(AddressesOf(client.Options)).Any());
+        return new(client) { Copies = [.. provider.GetKeyedServices<IClusterCopy>(key), .. settings] };
     }
+
+    private static IEnumerable<string> AddressesOf(EtcdClientOptions options) =>
+        options.DiscoveryDomain is { } domain ? [domain] : options.Endpoints;
 
     private static IEnumerable<IClusterCopy> SettingsIn(IConfiguration? configuration) =>
         ((configuration as IConfigurationRoot)?.Providers ?? []).SelectMany(source => source switch

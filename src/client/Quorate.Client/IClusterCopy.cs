@@ -7,4 +7,7 @@ internal interface IClusterCopy
     string Name { get; }
 
     bool IsCurrent { get; }
+
+    /// <summary>The options of the client that reads it.</summary>
+    EtcdClientOptions ClientOptions { get; }
 }

@@ -47,6 +47,8 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, ICluste
 
     public string Name => $"the configuration from {_source.Prefix}";
 
+    public EtcdClientOptions ClientOptions => _client.Options;
+
     /// <summary>Settings that are not meant to be reloaded count as current once they have been read from the cluster.</summary>
     public bool IsCurrent => _cache is { } cache && (cache.IsCurrent || !_source.ReloadOnChange);
 

@@ -25,6 +25,8 @@ internal sealed partial class HostedCache<T>(EtcdClient client, string prefix, J
 
     public string Name => $"the cache of {prefix}";
 
+    public EtcdClientOptions ClientOptions => client.Options;
+
     public override CacheView<T> Current => _isStarted ? _current : throw NotStarted();
 
     public override bool IsCurrent => Source is { IsCurrent: true };

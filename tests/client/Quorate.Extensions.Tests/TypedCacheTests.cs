@@ -111,6 +111,29 @@ public sealed class TypedCacheTests
         await Eventually.HoldsAsync(async () => (await CheckAsync()).Status == HealthStatus.Healthy);
     }
 
+    [Fact]
+    public async Task The_health_check_of_a_keyed_client_ignores_the_settings_from_another_cluster()
+    {
+        await using EtcdTestCluster orders = await EtcdTestCluster.StartAsync(), billing = await EtcdTestCluster.StartAsync();
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Configuration.AddEtcd("settings/", Patient.Options with
+        {
+            Endpoints = orders.Endpoints,
+            Interceptors = [new WatchBlocker { IsBlocking = true }],
+            LoggerFactory = new RecordingLogs(),
+        });
+        builder.Services.AddKeyedEtcdClient("orders", _ => Patient.Options with { Endpoints = orders.Endpoints })
+            .AddKeyedEtcdClient("billing", _ => Patient.Options with { Endpoints = billing.Endpoints })
+            .AddHealthChecks().AddEtcd("orders", key: "orders").AddEtcd("billing", key: "billing");
+        using IHost host = builder.Build();
+        var health = host.Services.GetRequiredService<HealthCheckService>();
+
+        await Eventually.HoldsAsync(async () =>
+            (await health.CheckHealthAsync()).Entries["orders"].Status == HealthStatus.Degraded);
+
+        Assert.Equal(HealthStatus.Healthy, (await health.CheckHealthAsync()).Entries["billing"].Status);
+    }
+
     private static HostApplicationBuilder Builder(EtcdTestCluster etcd)
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
