@@ -99,6 +99,13 @@ internal sealed class MemberConnection
 
     public bool IsRetired => Volatile.Read(ref _isRetired) != 0;
 
+    /// <summary>
+    /// Whether work waits for the thread pool, but no more than the open calls account for, with a read and a window update each.
+    /// A socket must not wait behind a longer queue, because that would delay all its responses, among them those for leases.
+    /// </summary>
+    private bool MayGiveWay =>
+        ThreadPool.PendingWorkItemCount is > 0 and long waiting && waiting <= 2 * (Volatile.Read(ref _holders) - 1);
+
     /// <summary>Returns an invoker whose calls pass the user's interceptors, and then <paramref name="innermost"/>.</summary>
     public CallInvoker Through(Interceptor innermost) => _bareCalls.Intercept([.. _options.Interceptors, innermost]);
 
@@ -282,8 +289,12 @@ internal sealed class MemberConnection
     /// <summary>A socket that reports its traffic and its end to its connection, and closes with it.</summary>
     private sealed class SocketStream : NetworkStream
     {
+        /// <summary>The bytes after which a run of reads that complete at once gives way to the calls.</summary>
+        private const int MaxRun = 256 * 1024;
+
         private readonly CancellationTokenRegistration _closing;
         private MemberConnection? _connection;
+        private int _run;
 
         public SocketStream(Socket socket, MemberConnection connection)
             : base(socket, ownsSocket: true)
@@ -300,7 +311,25 @@ internal sealed class MemberConnection
         public override ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
         {
             _connection?.Heard();
-            return base.ReadAsync(buffer, cancellationToken);
+            if (_run >= MaxRun)
+            {
+                _run = 0;
+                if (_connection is { MayGiveWay: true })
+                {
+                    return ReadLaterAsync(buffer, cancellationToken);
+                }
+            }
+
+            ValueTask<int> read = base.ReadAsync(buffer, cancellationToken);
+            if (!read.IsCompletedSuccessfully)
+            {
+                _run = 0;
+                return read;
+            }
+
+            int count = read.Result;
+            _run += count;
+            return new(count);
         }
 
         protected override void Dispose(bool disposing)
@@ -312,6 +341,16 @@ internal sealed class MemberConnection
             {
                 connection._lost(connection);
             }
+        }
+
+        /// <summary>
+        /// Lets the calls take what has arrived. The HTTP/2 client keeps its thread while the socket has data, so it would
+        /// otherwise buffer each of many large responses as a whole, before its call copies it.
+        /// </summary>
+        private async ValueTask<int> ReadLaterAsync(Memory<byte> buffer, CancellationToken cancellation)
+        {
+            await Task.Yield();
+            return await base.ReadAsync(buffer, cancellation).ConfigureAwait(false);
         }
     }
 
