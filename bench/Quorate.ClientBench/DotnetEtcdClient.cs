@@ -11,15 +11,18 @@ internal sealed class DotnetEtcdClient(string endpoint) : IClientUnderTest
 
     private Task<LeaseGrantResponse>? _lease;
 
-    public Task PutAsync(string key, string value) => _client.PutAsync(key, value);
+    /// <summary>The time limit that Quorate.Client gives each call by default. It costs a timer and a header.</summary>
+    private static DateTime Deadline => DateTime.UtcNow.AddSeconds(5);
 
-    public Task GetAsync(string key) => _client.GetAsync(key);
+    public Task PutAsync(string key, string value) => _client.PutAsync(key, value, deadline: Deadline);
+
+    public Task GetAsync(string key) => _client.GetAsync(key, deadline: Deadline);
 
     public async Task LockAsync(string name)
     {
         LeaseGrantResponse lease = await (_lease ??= _client.LeaseGrantAsync(new LeaseGrantRequest { TTL = 60 }));
-        V3Lockpb.LockResponse held = await _client.LockAsync(name, lease.ID);
-        await _client.UnlockAsync(held.Key.ToStringUtf8());
+        V3Lockpb.LockResponse held = await _client.LockAsync(name, lease.ID, deadline: Deadline);
+        await _client.UnlockAsync(held.Key.ToStringUtf8(), deadline: Deadline);
     }
 
     public async Task WatchAsync(string key, Action changed)

@@ -19,10 +19,18 @@ var figures = new Dictionary<string, (bool IsMoreBetter, List<double>[] Values)>
 for (int library = 0; library < clients.Length; library++)
 {
     SemaphoreSlim changed = changes[library];
+    int seen = 0;
     await clients[library].WatchAsync($"watched{library}", () => changed.Release());
     for (int watch = 0; watch < Watches; watch++)
     {
-        await watchers[library].WatchAsync($"popular{library}", () => changed.Release());
+        await watchers[library].WatchAsync($"popular{library}", () =>
+        {
+            // One signal for all watches, because the waits would allocate too.
+            if (Interlocked.Increment(ref seen) % Watches == 0)
+            {
+                changed.Release();
+            }
+        });
     }
 }
 
@@ -44,10 +52,7 @@ for (int round = 0; round < rounds; round++)
     await InTurnsAsync($"put seen by {Watches} watches", 1, async (library, _) =>
     {
         await clients[library].PutAsync($"popular{library}", "value");
-        for (int watch = 0; watch < Watches; watch++)
-        {
-            await changes[library].WaitAsync();
-        }
+        await changes[library].WaitAsync();
     });
 }
 
