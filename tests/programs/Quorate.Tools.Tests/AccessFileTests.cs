@@ -69,7 +69,14 @@ public sealed class AccessFileTests
     [InlineData("\"/b\"", "\"/a\"", "line 19: line 18 already has")]
     [InlineData("64MiB", "much", "line 19: \"bytes\" needs a size")]
     [InlineData("\"keys\": 5", "\"keys\": -5", "line 18: \"keys\" needs a whole number")]
-    [InlineData("\"nobody\": [],", "\"nobody\": []", "line 15: invalid JSON")]
+    [InlineData("\"nobody\": [],", "\"nobody\": []", "line 15: invalid JSON at byte 5 of the line: a comma is missing")]
+    [InlineData("\"/a\"},", "\"/a\"} // a, b", "line 7: invalid JSON at byte 7 of the line: a comma is missing")]
+    [InlineData("\"nobody\": [],", "\"nobody\": [], # gone", "line 14: invalid JSON at byte 19 of the line: found a comment")]
+    [InlineData("{\n  \"roles\": {", "roles:", "line 1: invalid JSON at byte 1 of the line: the file looks like YAML")]
+    [InlineData("{\n  \"roles\": {", "---", "the file looks like YAML")]
+    [InlineData("\"nobody\": [],", "nobody: [],", "found \"nobody:\"")]
+    [InlineData("\"nobody\": [],", "\"nobody\" [],", "a name without a colon")]
+    [InlineData("{\n  \"roles\"", "{\0\n\0", "the file is neither in UTF-8")]
     [InlineData("  ]\n}", "  ]", "the file is empty or ends too early")]
     public void A_mistake_names_its_line(string right, string wrong, string message) => Assert.Contains(message,
         Assert.Throws<InvalidDataException>(() => AccessTarget.Of(new() { Limits = [] },

@@ -35,6 +35,8 @@ internal sealed class JsonTokenReader : IDisposable
     private int _start;
     private int _end;
     private bool _isAtEnd;
+    private bool _hasBegun;
+    private bool _needsComma;
 
     /// <param name="input">The stream to read, which disposing the reader leaves open.</param>
     /// <param name="createScratch">Creates a temporary file for the rest of a long string.</param>
@@ -87,8 +89,8 @@ internal sealed class JsonTokenReader : IDisposable
         catch (JsonException error)
         {
             Line = (int)(error.LineNumber ?? 0) + 1;
-            throw Invalid($"invalid JSON at byte {error.BytePositionInLine + 1} of the line; {Expected}, in UTF-8 or with a "
-                + "byte order mark");
+            throw Invalid($"invalid JSON at byte {error.BytePositionInLine + 1} of the line: "
+                + $"{JsonMistake.Describe(_buffer.AsSpan(_start.._end), _hasBegun, _needsComma)}; {Expected}");
         }
         catch (InvalidOperationException)
         {
@@ -181,6 +183,13 @@ internal sealed class JsonTokenReader : IDisposable
         Line += _buffer.AsSpan(_start, (int)reader.BytesConsumed).Count((byte)'\n');
         _start += (int)reader.BytesConsumed;
         _state = reader.CurrentState;
+        if (token != JsonTokenType.None)
+        {
+            _hasBegun = true;
+            _needsComma = reader.CurrentDepth > 0
+                && token is not (JsonTokenType.StartObject or JsonTokenType.StartArray or JsonTokenType.PropertyName);
+        }
+
         Bytes = token == JsonTokenType.Number ? reader.ValueSpan.ToArray() : default;
         if (token is JsonTokenType.PropertyName or JsonTokenType.String)
         {
