@@ -49,6 +49,9 @@ internal sealed partial class AuthStore
 
     public AuthView View => Volatile.Read(ref _view);
 
+    /// <summary>Whether a login gives a JSON Web Token. While auth is off, nobody can log in.</summary>
+    internal bool IssuesJwts => IsEnabled && _tokens is JwtTokens;
+
     /// <summary>
     /// Raised on the applier thread after each change of users, roles or whether auth is enabled, and after they were reloaded
     /// from a new database. Handlers must not block.

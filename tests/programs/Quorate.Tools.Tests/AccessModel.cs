@@ -76,6 +76,12 @@ internal static class AccessModel
             case AccessChange.Permission(var role, var range, _, var rights):
                 state.Roles[role][range] = rights;
                 break;
+            case AccessChange.Limit(var name, _, { } max):
+                state.Limits![name] = max;
+                break;
+            case AccessChange.Limit limit:
+                Assert.True(state.Limits!.Remove(limit.Name));
+                break;
         }
     }
 

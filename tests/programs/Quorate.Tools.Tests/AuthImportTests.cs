@@ -51,8 +51,10 @@ public sealed class AuthImportTests : IAsyncDisposable
             grant   user "ann", role "a"
             create  limit of prefix "/a/", bytes: 1MB
             create  limit of user "ann", watchers: 5
-            The plan has 6 changes. If the members issue JWTs, each change ends them all
+            The plan has 6 changes.
+            Warning: nothing compacts this cluster
             """, plan);
+        Assert.DoesNotContain("JWT", plan);
         Assert.Contains("--yes is required", await RunAsync("auth import -", Team, 1));
         Assert.Contains("\"type\":\"plan\",\"planDigest\":", await RunAsync("auth import - --dry-run -w json", Team));
         Assert.Equal("", await RunAsync("role list"));
@@ -143,7 +145,58 @@ public sealed class AuthImportTests : IAsyncDisposable
             (options.Flags["bcrypt-cost"], options.Flags["auth-token"]) = ("4", $"jwt,sign-method=HS256,priv-key={_folder}/key"));
         await RunAllAsync("user add root:secret", "auth enable");
         Assert.Contains("could end the token", await RunAsync("auth import - -y --auth-jwt-token=t", Team, 128));
-        Assert.EndsWith("Made 6 changes.\n", await RunAsync("auth import - -y --user=root:secret", Team));
+        Assert.Matches("(?s)The members issue JWTs.*Made 6 changes", await RunAsync("auth import - -y --user=root:secret", Team));
+    }
+
+    [Fact]
+    public async Task A_plan_names_what_the_file_lacks_and_the_roles_of_a_user_that_it_deletes()
+    {
+        await StartAsync("user add root:p", "user add intern:p", "role add b", "user grant-role intern root",
+            "role add quorate-pause:1");
+        await RunAsync("auth import - -y", Team);
+
+        Assert.Equal("""
+            keep    user "intern": role "root"
+            keep    role "b"
+            There is nothing to import.
+            The file lacks the users and roles marked "keep". They keep their access unless you give --delete.
+
+            """, await RunAsync("auth import - --dry-run --exit-code", Team));
+        Assert.Contains("""{"type":"unlisted","subject":"role """, await RunAsync("auth import - --dry-run -w json", Team));
+        string plan = await RunAsync("auth import - --dry-run --exit-code --delete", Team, ExitCodes.Differs);
+        Assert.StartsWith("delete  role \"b\"\ndelete  user \"intern\": role \"root\"\nThe plan has 2 changes.", plan);
+        await RunAsync("user grant-role intern a");
+        Assert.Contains("have changed since the plan", await RunAsync(CommandIn(plan), Team, 1));
+    }
+
+    [Theory]
+    [InlineData("""{"roles": {"a": [{"allow": "read", "prefix": "/a/*"}]}}""")]
+    [InlineData("""{"roles": {"a": [{"allow": "read", "key": "/a/*"}]}}""")]
+    [InlineData("""{"limits": [{"prefix": "/a/*", "keys": 1}]}""")]
+    public async Task A_star_at_the_end_is_pointed_out_when_it_is_new(string file)
+    {
+        await StartAsync();
+        Assert.Contains("the * in \"/a/*\" is no wildcard", await RunAsync("auth import - -y", file));
+        Assert.DoesNotContain("wildcard", await RunAsync("auth import - -y", file));
+    }
+
+    [Theory]
+    [InlineData("/b/", "limits of bytes allow 120 MB in all, but the quota is 100 MB")]
+    [InlineData("/a/inner/", "")]
+    public async Task The_import_and_limit_set_warn_of_limits_that_add_up_to_more_than_the_quota(string prefix, string warning)
+    {
+        _cluster = await EtcdTestCluster.StartAsync(configure: options =>
+        {
+            options.Flags["quota-backend-bytes"] = "100000000";
+            options.Flags["auto-compaction-retention"] = "1h";
+        });
+        Assert.DoesNotContain("Warning", await RunAsync("limit set prefix /a/ --bytes=60MB"));
+
+        string plan = await RunAsync("auth import - --dry-run", $$"""{"limits": [{"prefix": "{{prefix}}", "bytes": "60MB"}]}""");
+        string set = await RunAsync($"limit set prefix {prefix} --bytes=60MB");
+
+        Assert.All([plan, set],
+            output => Assert.Equal(warning, Regex.Match(output, "Warning: the (.*?MB.*?MB)").Groups[1].Value));
     }
 
     [Fact]

@@ -5,7 +5,7 @@ using Quorate.CommandLine;
 namespace Quorate.Etcdctl.Access;
 
 /// <summary>A change of users, roles or limits that takes one call.</summary>
-internal abstract record AccessChange
+internal closed record AccessChange
 {
     /// <summary>A verb for the plan, such as "create" or "revoke".</summary>
     public abstract string Action { get; }
@@ -18,14 +18,22 @@ internal abstract record AccessChange
 
     public abstract Task SendAsync(EtcdClient client);
 
-    public sealed override string ToString() => $"{Action,-8}{Subject}{(Values.Length > 0 ? ": " : "")}{Values}";
+    public sealed override string ToString() => ToString(Action);
+
+    /// <summary>Returns the line of a plan, with a word of the caller's choice in place of the action.</summary>
+    public string ToString(string action) => $"{action,-8}{Subject}{(Values.Length > 0 ? ": " : "")}{Values}";
 
     /// <param name="Exists">Whether the user is added, rather than deleted.</param>
     public sealed record User(string Name, bool Exists) : AccessChange
     {
+        /// <summary>The roles that a deleted user has had.</summary>
+        public IReadOnlyCollection<string> Roles { get; init; } = [];
+
         public override string Action => Exists ? "create" : "delete";
 
         public override string Subject => $"user {GoText.Quote(Name)}";
+
+        public override string Values => string.Join(", ", Roles.Select(role => $"role {GoText.Quote(role)}"));
 
         // With an empty password anybody could log in, and a user who is added without one can never get one.
         public override Task SendAsync(EtcdClient client) =>

@@ -13,20 +13,32 @@ internal sealed class AccessPlan
 
         // Users are deleted first, so that they need no bridges. New limits are set before anybody gets access, and old ones end
         // after all have lost it, as far as there is room for both.
-        AccessChange.Limit[] limits = [.. Changes.OfType<AccessChange.Limit>()];
-        AccessChange[] ended = [.. limits.Where(limit => limit.After is null)];
+        ILookup<Stage, AccessChange> stages = Changes.ToLookup(StageOf);
+        AccessChange[] ended = [.. stages[Stage.EndLimits]];
         int excess = Math.Max(0, (target.Limits?.Count ?? 0) + ended.Length - AccessTarget.MaxLimits);
         Steps =
         [
-            .. Changes.Where(change => change is AccessChange.User { Exists: false }),
-            .. Changes.Where(change => change is AccessChange.User { Exists: true } or AccessChange.Role { Exists: true }),
+            .. stages[Stage.DeleteUsers],
+            .. stages[Stage.Create],
             .. ended.Take(excess),
-            .. limits.Where(limit => limit.After is not null),
+            .. stages[Stage.SetLimits],
             .. order.Steps,
             .. order.Bridges.Select(bridge => new AccessChange.Role(bridge, Exists: false)),
             .. ended.Skip(excess),
-            .. Changes.Where(change => change is AccessChange.Role { Exists: false }),
+            .. stages[Stage.DeleteRoles],
         ];
+    }
+
+    private enum Stage
+    {
+        DeleteUsers,
+        Create,
+        SetLimits,
+
+        /// <summary>The changes that <see cref="GrantOrder"/> turns into steps.</summary>
+        GrantAndRevoke,
+        EndLimits,
+        DeleteRoles,
     }
 
     /// <summary>The differences, sorted for a reader.</summary>
@@ -37,6 +49,14 @@ internal sealed class AccessPlan
 
     /// <summary>The number of temporary roles that the steps add and delete.</summary>
     public int Bridges { get; }
+
+    private static Stage StageOf(AccessChange change) => change switch
+    {
+        AccessChange.User user => user.Exists ? Stage.Create : Stage.DeleteUsers,
+        AccessChange.Role role => role.Exists ? Stage.Create : Stage.DeleteRoles,
+        AccessChange.Limit limit => limit.After is null ? Stage.EndLimits : Stage.SetLimits,
+        AccessChange.Membership or AccessChange.Permission => Stage.GrantAndRevoke,
+    };
 
     private static IEnumerable<AccessChange> RoleChanges(AccessState now, AccessState target)
     {
@@ -68,7 +88,7 @@ internal sealed class AccessPlan
             SortedSet<string>? before = now.Users.GetValueOrDefault(user), after = target.Users.GetValueOrDefault(user);
             if (before is null || after is null)
             {
-                yield return new AccessChange.User(user, Exists: after is not null);
+                yield return new AccessChange.User(user, Exists: after is not null) { Roles = before ?? [] };
             }
 
             before ??= [];

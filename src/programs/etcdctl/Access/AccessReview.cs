@@ -13,7 +13,15 @@ internal sealed class AccessReview
     public AccessReview(AccessState now, AccessState target, AccessFile file, bool deletes, ulong clusterId)
     {
         Now = now;
+        Target = target;
         Plan = new(now, target);
+        Unlisted =
+        [
+            .. target.Users.Keys.Where(user => user != AccessState.Root && !file.State.Users.ContainsKey(user))
+                .Select(user => new AccessChange.User(user, Exists: false) { Roles = now.Users[user] }),
+            .. target.Roles.Keys.Where(role => role != AccessState.Root && !AccessState.IsReserved(role))
+                .Except(file.State.Roles.Keys).Select(role => new AccessChange.Role(role, Exists: false)),
+        ];
         using var text = new StringWriter();
         new AccessFileWriter(text, isAscii: false).Write(file.State);
         Digest = new(HashOf($"{text}") ^ clusterId ^ (deletes ? PlanDigest.OfOption("delete", []) : 0),
@@ -22,7 +30,12 @@ internal sealed class AccessReview
 
     public AccessState Now { get; }
 
+    public AccessState Target { get; }
+
     public AccessPlan Plan { get; }
+
+    /// <summary>The deletions of the users and roles that the file lacks, and that stay because --delete is not given.</summary>
+    public IReadOnlyList<AccessChange> Unlisted { get; }
 
     public PlanDigest Digest { get; }
 

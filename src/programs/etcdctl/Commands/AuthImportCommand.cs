@@ -4,7 +4,6 @@ using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Access;
-using Quorate.Protocol.Transport.Tls;
 using Quorate.Tools.Undo;
 
 namespace Quorate.Etcdctl.Commands;
@@ -38,7 +37,7 @@ internal sealed class AuthImportCommand(PrefixCommandContext context)
 
         PlanDigest? reviewed = context.Flags.Get(s_digest);
         AccessReview review = await PlanAsync(client, file, path).ConfigureAwait(false);
-        Show(review, file);
+        Show(review, await AccessNotes.FindAsync(client, review, file).ConfigureAwait(false));
         Check(review, reviewed);
         if (review.Plan.Changes.Count == 0)
         {
@@ -68,9 +67,6 @@ internal sealed class AuthImportCommand(PrefixCommandContext context)
 
     private static string Count(int changes) => changes == 1 ? "1 change" : $"{changes} changes";
 
-    private static string? CallerOf(EtcdClientOptions options) => options.User
-        ?? (options.Tls is FileTlsOptions { Client.Own: { } own } ? CertifiedName.Of(own.Read().TargetCertificate).Text : null);
-
     private static void Check(AccessReview review, PlanDigest? reviewed)
     {
         if (reviewed is { } digest && review.FindDifference(digest) is { } difference)
@@ -86,7 +82,7 @@ internal sealed class AuthImportCommand(PrefixCommandContext context)
         bool deletes = context.Flags.Get(s_delete);
         try
         {
-            return new(now, AccessTarget.Of(now, file, deletes, CallerOf(client.Options)), file, deletes, clusterId);
+            return new(now, AccessTarget.Of(now, file, deletes, CallerName.Of(client.Options)), file, deletes, clusterId);
         }
         catch (InvalidDataException mistake)
         {
@@ -97,7 +93,7 @@ internal sealed class AuthImportCommand(PrefixCommandContext context)
     private string Repeat(PlanDigest? digest) => new SuggestedCommands(context).Repeat("auth import",
         [s_digest, PlanApproval.ExitCode], digest is null ? [] : [$"--{s_digest.Name}={digest}"]);
 
-    private void Show(AccessReview review, AccessFile file)
+    private void Show(AccessReview review, List<string> notes)
     {
         AccessPlan plan = review.Plan;
         foreach (AccessChange change in plan.Changes)
@@ -110,27 +106,28 @@ internal sealed class AuthImportCommand(PrefixCommandContext context)
             });
         }
 
+        foreach (AccessChange unlisted in review.Unlisted)
+        {
+            Print("unlisted", unlisted.ToString("keep"), json =>
+            {
+                json.WriteString("subject", unlisted.Subject);
+                json.WriteString("values", unlisted.Values);
+            });
+        }
+
         Print("plan", null, json =>
         {
             json.WriteString("planDigest", $"{review.Digest}");
             json.WriteNumber("changes", plan.Changes.Count);
             json.WriteNumber("temporaryRoles", plan.Bridges);
         });
-        (bool Applies, string Text)[] notes =
-        [
-            (plan.Changes.Count == 0, "There is nothing to import."),
-            (plan.Changes.Count > 0, $"The plan has {Count(plan.Changes.Count)}. If the members issue JWTs, each change ends "
-                + "them all, and clients must log in again."),
-            (plan.Bridges > 0, $"Temporary roles that keep users' access meanwhile: {plan.Bridges}."),
-            (plan.Changes.Any(change => change is AccessChange.User { Exists: true }),
-                "A new user logs in by certificate, or after \"etcdctl user passwd\"."),
-            (review.Now.Limits is null && file.State.Limits is { Count: > 0 },
-                "The file's limits are skipped, because this member has none; they need a member of Quorate."),
-        ];
-        foreach ((_, string text) in notes.Where(note => note.Applies))
+        _output.Say(plan.Changes.Count == 0 ? "There is nothing to import." : $"The plan has {Count(plan.Changes.Count)}.");
+        if (review.Unlisted.Count > 0)
         {
-            _output.Say(text);
+            _output.Say("The file lacks the users and roles marked \"keep\". They keep their access unless you give --delete.");
         }
+
+        notes.ForEach(_output.Say);
     }
 
     private async Task WriteAsync(EtcdClient client, IReadOnlyList<AccessChange> steps)

@@ -4,6 +4,7 @@ using Grpc.Core;
 using Quorate.Admin.Observing;
 using Quorate.Client;
 using Quorate.CommandLine;
+using Quorate.Etcdctl.Access;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol.GoSyntax;
 using Quorate.Protocol.Tenants;
@@ -75,14 +76,33 @@ internal static class LimitCommands
         LimitResponse response = await ChangeAsync(context, (limits, options) => limits.LimitSetAsync(request, options))
             .ConfigureAwait(false);
         LimitOutput.Print(context.Printer, response);
-        if (response.LacksAutoCompaction && context.Flags.IsSet(s_bytes))
+        if (context.Flags.IsSet(s_bytes))
         {
-            await Console.Error.WriteLineAsync("Warning: nothing compacts this cluster automatically, so overwritten and deleted "
-                + "values will fill the limit. Unless a client compacts, as Kubernetes does, restart the members one by one with "
-                + "--auto-compaction-retention=1h.").ConfigureAwait(false);
+            await WarnOfSizesAsync(context, response).ConfigureAwait(false);
         }
 
         return ExitCodes.Success;
+    }
+
+    private static async Task WarnOfSizesAsync(CtlContext context, LimitResponse set)
+    {
+        LimitResponse all;
+        try
+        {
+            all = await context.CallAsync((calls, options) => new Limits.LimitsClient(calls).LimitListAsync(new(), options),
+                isRead: true).ConfigureAwait(false);
+        }
+        catch (EtcdException)
+        {
+            // The limit is set, so the command must not fail. Judge that limit alone.
+            all = set;
+        }
+
+        foreach (string warning in LimitWarnings.Find(set,
+            all.Limits.ToDictionary(limit => new LimitName((LimitKind)limit.Kind, limit.Subject), limit => limit.Max)))
+        {
+            await Console.Error.WriteLineAsync(warning).ConfigureAwait(false);
+        }
     }
 
     private static Task<int> GetAsync(CtlContext context) =>

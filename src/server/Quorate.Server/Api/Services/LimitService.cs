@@ -173,6 +173,8 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
         {
             Header = services.Header(),
             LacksAutoCompaction = services.Member.Options.ClusterWideSettings["auto-compaction-retention"] == "0",
+            QuotaBytes = services.Member.Quota,
+            IssuesJwts = services.Member.Auth.IssuesJwts,
         };
         foreach (ActiveLimit limit in found)
         {
