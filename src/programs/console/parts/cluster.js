@@ -114,7 +114,7 @@ const QUORUM_MS = 20_000;
 const OTHER_REFUSALS = [7, 9, 15];
 
 /**
- * Makes a change that only root may make. A cluster without a quorum can keep such a change, and apply it whenever its members
+ * Makes an administrative change. A cluster without a quorum can keep such a change, and apply it whenever its members
  * return, so it is sent only after a read has proved that there is a quorum.
  *
  * @template T

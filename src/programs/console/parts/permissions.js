@@ -11,11 +11,18 @@ import { compare, fromBase64, show } from './bytes.js';
  */
 
 export const OBSERVER = 'quorate-observer';
+export const BACKUP = 'quorate-backup';
+export const MAINTAINER = 'quorate-maintainer';
+
+/** @type {Permission} What the backup role allows, although the cluster lists no permission for it. */
+export const BACKUP_READS = { role: BACKUP, reads: true, writes: false, key: Uint8Array.of(0), end: Uint8Array.of(0) };
 
 /** What the reserved roles allow without any permission. Each text continues "may". */
 export const POWERS = new Map([
   ['root', 'do everything'],
   [OBSERVER, 'see all calls, sizes, users and limits on Quorate’s members, but no values'],
+  [BACKUP, 'read everything and take snapshots on Quorate’s members'],
+  [MAINTAINER, 'compact, defragment, end alarms and move the leadership on Quorate’s members'],
 ]);
 
 /** @param {Uint8Array} end Whether it stands for the end of all keys. */

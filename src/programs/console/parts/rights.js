@@ -1,8 +1,8 @@
-import { call, ifError, refreshSession, session } from './api.js';
+import { ApiError, call, ifError, refreshSession, session } from './api.js';
 import { after, compare, endOfPrefix, toParameter } from './bytes.js';
 import { h } from './dom.js';
-import { isReadOnly } from './mode.js';
-import { isOpenEnd, nameOf, OBSERVER, readRole } from './permissions.js';
+import { isReadOnly, mayAdminister } from './mode.js';
+import { BACKUP, BACKUP_READS, isOpenEnd, MAINTAINER, nameOf, OBSERVER, readRole } from './permissions.js';
 import { link } from './route.js';
 
 /**
@@ -14,8 +14,9 @@ import { link } from './route.js';
 
 /**
  * Null if nothing is known to be forbidden: for root, without authentication, and for a token whose user the page cannot name.
+ * `ignored` has the reserved roles that give nothing, because the member runs Go etcd. They are not among `roles`.
  *
- * @type {{ name: string, roles: string[], permissions: Permission[] } | null}
+ * @type {{ name: string, roles: string[], ignored: string[], permissions: Permission[] } | null}
  */
 let own = null;
 
@@ -33,19 +34,54 @@ export async function refreshRights() {
     /** @type {string[]} */
     const roles = user?.roles ?? [];
     const isRoot = roles.includes('root');
-    const permissions = isRoot ? [] : await Promise.all(roles.map((role) => readRole(role)));
-    own = user && !isRoot ? { name, roles, permissions: permissions.flat().filter(({ key }) => key.length) } : null;
+    own = user && !isRoot ? await readRights(name, roles) : null;
     session.isRoot = isRoot;
   }
 
   return describe() !== before;
 }
 
+/**
+ * @param {string} name
+ * @param {string[]} held
+ */
+async function readRights(name, held) {
+  const reserved = held.filter((role) => [OBSERVER, BACKUP, MAINTAINER].includes(role));
+  const ignored = reserved.length > 0 && (await isGoEtcd()) ? reserved : [];
+  const roles = held.filter((role) => !ignored.includes(role));
+  const granted = (await Promise.all(held.map((role) => readRole(role)))).flat().filter(({ key }) => key.length);
+  return { name, roles, ignored, permissions: roles.includes(BACKUP) ? [...granted, BACKUP_READS] : granted };
+}
+
+/** Go etcd has no limits, so its gRPC answers UNIMPLEMENTED, and its gateway NOT_FOUND. The filter saves measuring prefixes. */
+const isGoEtcd = () =>
+  call('/v3/limit/list', { limits: [{ kind: 'WATCHERS', subject: btoa('root') }] }).then(
+    () => false,
+    (error) => error instanceof ApiError && [12, 5].includes(error.code),
+  );
+
+/** @param {string} role */
+const hasRole = (role) => Boolean(own?.roles.includes(role));
+
+/**
+ * Whether to offer compaction, defragmentation, the end of alarms and a move of the leadership.
+ *
+ * @param {import('./cluster.js').Member} [member] The one that serves the call, if that is not the page's own.
+ */
+export const mayMaintain = (member) =>
+  mayAdminister() || (!isReadOnly && hasRole(MAINTAINER) && (!member || Boolean(member.quorateVersion)));
+
+export const mayTakeSnapshot = () => session.isRoot || hasRole(BACKUP);
+
+/** Says why the caller's reserved roles give nothing here. */
+export const ignoredRolesView = () =>
+  own?.ignored.map((role) => h('p', { class: 'hint' }, `This member runs Go etcd, which gives no rights for the role ${role}.`));
+
 /** Whether the caller is known to lack the role root, while authentication is on. */
 export const isRestricted = () => own !== null;
 
 /** The caller's name, if it may see no other user's account. */
-export const onlyVisibleUser = () => (own && !own.roles.includes(OBSERVER) ? own.name : '');
+export const onlyVisibleUser = () => (own && !hasRole(OBSERVER) && !hasRole(BACKUP) ? own.name : '');
 
 /** @type {(prefix: Uint8Array) => Keys} */
 export const under = (prefix) => ({ key: prefix, end: endOfPrefix(prefix) });
@@ -127,5 +163,5 @@ export function readableView(view = 'keys') {
     return h('li', {}, h('a', { href: end.length ? link(view, { prefix }) : keyHref(key) }, name));
   });
   const text = items.length ? 'may read only these keys:' : 'may read no keys.';
-  return h('div', {}, own && [h('p', {}, `${own.name} ${text}`), h('ul', {}, items)]);
+  return h('div', {}, own && [h('p', {}, `${own.name} ${text}`), h('ul', {}, items)], ignoredRolesView());
 }

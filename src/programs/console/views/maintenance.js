@@ -4,8 +4,8 @@ import { administer, judgedMembers, latestStatus, metrics, series } from '../par
 import { tell, told } from '../parts/command.js';
 import { callMember } from '../parts/direct.js';
 import { fill, h, repeat, save } from '../parts/dom.js';
-import { mayAdminister } from '../parts/mode.js';
 import { actionButton, confirm, notify, whilePending } from '../parts/notice.js';
+import { ignoredRolesView, mayMaintain, mayTakeSnapshot } from '../parts/rights.js';
 import { receiveSnapshot } from '../parts/snapshot.js';
 import { LiveTable } from '../parts/table.js';
 
@@ -24,8 +24,8 @@ const ADVICE = {
 };
 
 /** @type {(member: Member) => boolean} Go etcd's learners refuse it. */
-const mayDefragment = ({ condition, isLearner, quorateVersion }) =>
-  condition !== 'down' && (!isLearner || Boolean(quorateVersion));
+const mayDefragment = (member) =>
+  mayMaintain(member) && member.condition !== 'down' && (!member.isLearner || Boolean(member.quorateVersion));
 
 /** @type {import('../main.js').View} */
 export async function view(page, _, signal) {
@@ -38,7 +38,7 @@ export async function view(page, _, signal) {
       { title: 'Member', cell: (/** @type {Alarm} */ { name }) => name, isHeading: true },
       { title: 'Alarm', cell: ({ alarm }) => h('span', { class: 'bad' }, alarm), state: () => '' },
       { title: 'Advice', cell: ({ alarm }) => ADVICE[alarm] },
-      { title: 'Actions', cell: (alarm) => action('End', () => endAlarm(alarm)), state: ({ name }) => name },
+      { title: 'Actions', cell: endButton, state: ({ name }) => name },
     ],
     ({ memberID, alarm }) => `${memberID} ${alarm}`,
   );
@@ -55,7 +55,7 @@ export async function view(page, _, signal) {
       },
       {
         title: 'Actions',
-        cell: (member) => mayDefragment(member) && action('Defragment', () => defragment(member)),
+        cell: (member) => mayDefragment(member) && actionButton('Defragment', () => defragment(member)),
         state: (member) => String(mayDefragment(member)),
       },
     ],
@@ -69,11 +69,12 @@ export async function view(page, _, signal) {
     page,
     h('div', { class: 'head' }, h('h1', {}, 'Maintenance')),
     fault,
+    ignoredRolesView(),
     alarms.element,
     databases.element,
     h('h2', {}, 'History'),
     revisions,
-    mayAdminister() &&
+    mayMaintain() &&
       h(
         'form',
         { class: 'controls', onsubmit: submit },
@@ -82,7 +83,7 @@ export async function view(page, _, signal) {
       ),
     h('h2', {}, 'Snapshot'),
     h('p', { class: 'hint' }, 'A backup of all keys, leases and users, for etcdutl snapshot restore.'),
-    session.isRoot ? downloadControls(signal) : h('p', {}, 'It needs the role root.'),
+    mayTakeSnapshot() ? downloadControls(signal) : h('p', {}, 'It needs the role root or quorate-backup.'),
   );
   told('endpoint', 'status', '--cluster', '--write-out=table');
   const refresh = async () => {
@@ -102,8 +103,8 @@ export async function view(page, _, signal) {
   await repeat(refresh, 1000, signal, fault);
 }
 
-/** @type {(title: string, work: () => Promise<void>) => HTMLElement | false} */
-const action = (title, work) => mayAdminister() && actionButton(title, work);
+/** @param {Alarm} alarm */
+const endButton = (alarm) => mayMaintain() && actionButton('End', () => endAlarm(alarm));
 
 /** @param {string} revision */
 async function compact(revision) {

@@ -6,6 +6,7 @@ import { fill, h, repeat } from '../parts/dom.js';
 import { outageView } from '../parts/fault.js';
 import { mayAdminister } from '../parts/mode.js';
 import { actionButton } from '../parts/notice.js';
+import { mayMaintain } from '../parts/rights.js';
 import { LiveTable } from '../parts/table.js';
 
 /**
@@ -100,8 +101,8 @@ export async function view(page, _, signal) {
       },
       {
         title: 'Actions',
-        state: ({ member }) => `${member.condition} ${member.name} ${roleOf(member)}`,
-        cell: (row) => mayAdminister() && row.member.id !== '' && actions(row, all, refresh),
+        state: ({ member }) => `${member.condition} ${member.name} ${roleOf(member)} ${mayMoveLeader(all())}`,
+        cell: (row) => mayMaintain() && row.member.id !== '' && actions(row, all, refresh),
       },
     ],
     ({ member }) => member.id || member.peerUrls.join(),
@@ -283,16 +284,24 @@ function actions(row, all, refresh) {
     );
   const latest = () => all().find((each) => each.id === member.id) ?? member;
   const isVoter = member.name !== '' && !member.isLearner;
+  const move = isVoter && !member.isLeader && member.isUp && mayMoveLeader(all()) && button('Make leader', 'moveLeader');
+  if (!mayAdminister()) {
+    return move;
+  }
+
   return h(
     'div',
     { class: 'buttons' },
     member.isLearner && !member.isReplica && member.name !== '' && button('Promote', 'promote', !member.isUp),
-    isVoter && !member.isLeader && member.isUp && button('Make leader', 'moveLeader'),
+    move,
     member.name === '' && button('Start command', 'startCommand'),
     isVoter && button('Replace', 'replace'),
     button('Remove', 'remove'),
   );
 }
+
+/** @param {Member[]} members Their leader serves the call. */
+const mayMoveLeader = (members) => mayMaintain(members.find((each) => each.isLeader));
 
 /** @param {import('../parts/cluster.js').Verdict} verdict */
 function verdictView({ summary, failureTolerance, concerns, obstacles, survivesZone }) {

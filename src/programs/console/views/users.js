@@ -5,7 +5,7 @@ import { told } from '../parts/command.js';
 import { fill, h } from '../parts/dom.js';
 import { faultView, optional } from '../parts/fault.js';
 import { mayAdminister } from '../parts/mode.js';
-import { covers, nameOf, POWERS, readPermissions, verbsOf } from '../parts/permissions.js';
+import { BACKUP_READS, covers, nameOf, POWERS, readPermissions, verbsOf } from '../parts/permissions.js';
 import { isRestricted, onlyVisibleUser, refreshRights } from '../parts/rights.js';
 import { go, redraw } from '../parts/route.js';
 
@@ -177,7 +177,7 @@ function answer(roles, permissions, user, key) {
     return `${user} may read and write it, with the role root.`;
   }
 
-  const granted = permissions.filter((each) => roles.includes(each.role) && covers(each, key));
+  const granted = [...permissions, BACKUP_READS].filter((each) => roles.includes(each.role) && covers(each, key));
   const by = (/** @type {Permission[]} */ list) => [...new Set(list.map((each) => each.role))].join(', ');
   const reading = granted.filter((each) => each.reads);
   const writing = granted.filter((each) => each.writes);

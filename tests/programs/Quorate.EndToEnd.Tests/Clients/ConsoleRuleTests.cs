@@ -22,6 +22,14 @@ public sealed class ConsoleRuleTests
     public Task Etcdctl_offers_each_user_of_Go_etcd_only_what_that_user_may_do() => RunAsync(GoEtcd.Newest.Etcd,
         "enableAuthentication etcdctl", "everyRole sizes members maintenance", "demotion", "adjoiningPermissions");
 
+    [Theory]
+    [Interop]
+    [InlineData("member", "quorate")]
+    [InlineData("etcdctl", "quorate")]
+    [InlineData("etcdctl", "go")]
+    public Task A_reserved_role_gets_its_actions_or_learns_why_Go_etcd_gives_it_none(string host, string kind) =>
+        RunAsync(kind == "go" ? GoEtcd.Newest.Etcd : Programs.Etcd, $"enableAuthentication {host}", $"reservedRoles {kind}");
+
     private static async Task RunAsync(string program, params string[] scenarios)
     {
         await ConsoleBrowser.RequireAsync();

@@ -1,4 +1,4 @@
-// What the pages offer to root, to a team's user and to an observer. These scenarios run with authentication.
+// What the pages offer to root, to a team's user and to reserved roles. These scenarios run with authentication.
 import assert from 'node:assert/strict';
 import { base, base64, button, call, logIn, open, put, row, serve } from './consoleBrowser.mjs';
 import { grant, keysOf, notice, openAs, PASSWORD, redrawn, visit } from './consoleWork.mjs';
@@ -210,6 +210,42 @@ export async function everyRole(...refusable) {
   }
 }
 
+/** @param {string} kind Whether the member runs Quorate or Go etcd. */
+export async function reservedRoles(kind) {
+  await resetKeys();
+  const isGo = kind === 'go';
+  for (const name of ['backup', 'maintainer']) {
+    await call('/v3/auth/role/add', { name: `quorate-${name}` });
+    await addUser(name, `quorate-${name}`);
+    const page = await openAs(name, 'maintenance');
+    await page.getByText(isGo ? `gives no rights for the role quorate-${name}` : 'The latest revision').waitFor();
+    const offers = { backup: ['Download a snapshot'], maintainer: ['Defragment', 'Compact'] };
+    assert.deepEqual(await page.locator('main button').allTextContents(), isGo ? [] : offers[name]);
+    assert.equal((await page.locator('#nav a').allTextContents()).includes('Keys'), name === 'backup' && !isGo);
+    if (isGo) {
+      continue;
+    }
+
+    if (name === 'backup') {
+      await Promise.all([page.waitForEvent('download'), button(page, 'Download a snapshot').click()]);
+      await visit(page, 'key?key=/w/leased');
+      await page.locator('.history li').first().waitFor();
+      assert.equal(await button(page, 'Edit').count(), 0);
+    } else {
+      await button(page, 'Defragment').click();
+      await agree('Defragment', 'was defragmented')(page);
+      await page.getByLabel('Discard the history').fill(String(await put('/mark', '')));
+      await button(page, 'Compact').click();
+      await agree('Compact', 'Compacted')(page);
+      await visit(page, 'members');
+      await page.getByText('led by m1').waitFor();
+      assert.equal(await button(page, 'Remove').count(), 0);
+    }
+
+    assert.doesNotMatch(await page.textContent('body'), /permission denied/);
+  }
+}
+
 /** Root's buttons go when the role goes, whoever takes it. The page of the users says what the reserved roles allow. */
 export async function demotion() {
   await addUser('former', 'root');
@@ -230,7 +266,7 @@ export async function demotion() {
   await call('/v3/auth/user/revoke', { name: 'former', role: 'root' });
   await press(page, 'Defragment');
   await redrawn(page, () => button(page, 'Show what you may do now').click());
-  await page.getByText('It needs the role root.').waitFor();
+  await page.getByText('It needs the role root or quorate-backup.').waitFor();
 }
 
 /** The role root needs no record, and the table of the users shows it all the same. */
