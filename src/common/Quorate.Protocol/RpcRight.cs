@@ -6,6 +6,15 @@ internal enum RpcRight
     /// <summary>A user with the root role, whose token is current in the sense of <c>User</c>.</summary>
     Root,
 
+    /// <summary>Like <c>Root</c>, or with the role <see cref="ReservedRoles.Backup"/>.</summary>
+    Backup,
+
+    /// <summary>Like <c>Root</c>, or with the role <see cref="ReservedRoles.Maintainer"/>.</summary>
+    Maintainer,
+
+    /// <summary>Like <c>Root</c>, or with either of those two roles.</summary>
+    BackupOrMaintainer,
+
     /// <summary>
     /// An existing user whose token is current. A token from before the last change of any user or role is outdated, unless the
     /// member knows that its user has kept the password and all permissions since.

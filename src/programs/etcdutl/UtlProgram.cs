@@ -54,7 +54,7 @@ internal static class UtlProgram
             BackupRestoreCommand.Flags, BackupRestoreCommand.Run),
         new("backup run", "",
             "Backs up a cluster until the command is stopped: saves a snapshot, and then follows the changes to keys. With "
-            + "authentication, it needs the root role",
+            + "authentication, it needs the role quorate-backup, or root at a member of Go etcd",
             "etcdutl backup run --endpoints 127.0.0.1:2379 --to /backup/etcd --keep 7d",
             BackupRunCommand.Flags, BackupRunCommand.Run),
         new("backup verify", "<backup>",

@@ -12,9 +12,14 @@ internal sealed partial class AuthStore
     /// <c>CheckAge</c>). Only the member that receives a call checks the token's age in this way. When an administrative entry is
     /// applied, only the role counts, as on etcd's members.
     /// </summary>
-    public void CheckAdmin(AuthInfo? caller)
+    /// <param name="reservedRoles">Those of the <see cref="ReservedRoles"/> that allow the call too.</param>
+    public void CheckAdmin(AuthInfo? caller, params ReadOnlySpan<string> reservedRoles)
     {
-        CheckRootRole(caller);
+        if (caller is null || View.FindRole(caller.Username, reservedRoles) is null)
+        {
+            CheckRootRole(caller);
+        }
+
         CheckAge(caller);
     }
 
@@ -109,11 +114,44 @@ internal sealed partial class AuthStore
     /// </summary>
     internal bool IsRestricted(string? user) => View is { IsEnabled: true } view && (user is null || !view.HasRootRole(user));
 
-    /// <summary>Whether the roles of a user without the root role let it read a whole range.</summary>
-    internal bool MayRead(string user, KeyRange range) =>
-        View is var view && view.Users.ContainsKey(user) && view.PermissionsOf(user).MayRead(range, OrdersByEnd());
+    /// <summary>Whether a user without the root role would pass <see cref="CheckRange"/>.</summary>
+    internal bool MayRead(string user, KeyRange range) => View is var view && view.Users.ContainsKey(user)
+        && view.PermissionsOf(user) is var own && (own.HasBackupRole || own.MayRead(range, OrdersByEnd()));
 
-    public void CheckRange(AuthInfo? caller, ByteString key, ByteString rangeEnd) => Check(caller, key, rangeEnd, writes: false);
+    /// <summary>
+    /// Checks a read that this member serves without a log entry, for which the backup role counts. The reads in an entry get
+    /// <c>CheckGrantedRead</c> instead.
+    /// </summary>
+    public void CheckRange(AuthInfo? caller, ByteString key, ByteString rangeEnd)
+    {
+        if (PermissionsOf(caller) is { HasBackupRole: false } permissions)
+        {
+            Check(permissions, new KeyRange(key.ToByteArray(), rangeEnd.ToByteArray()), writes: false);
+        }
+    }
+
+    /// <summary>Like <see cref="CheckRange"/>, for a transaction whose operations are all ranges.</summary>
+    public void CheckReadOnlyTxn(AuthInfo? caller, TxnRequest request)
+    {
+        if (!IsEnabled)
+        {
+            return;
+        }
+
+        foreach (Compare compare in request.Compare)
+        {
+            CheckRange(caller, compare.Key, compare.RangeEnd);
+        }
+
+        foreach (RequestOp operation in request.Success.Concat(request.Failure))
+        {
+            CheckRange(caller, operation.RequestRange.Key, operation.RequestRange.RangeEnd);
+        }
+    }
+
+    /// <summary>Checks a read by the permissions that were granted to the caller's roles, as a member of etcd does.</summary>
+    public void CheckGrantedRead(AuthInfo? caller, ByteString key, ByteString rangeEnd) =>
+        Check(caller, key, rangeEnd, writes: false);
 
     /// <summary>Checks that the caller may learn the names and sizes of the keys in a range, as observers may anywhere.</summary>
     internal void CheckVisible(AuthInfo? caller, KeyRange range)
@@ -151,7 +189,7 @@ internal sealed partial class AuthStore
         CheckWrite(caller, request.Key, ByteString.Empty);
         if (request.PrevKv)
         {
-            CheckRange(caller, request.Key, ByteString.Empty);
+            CheckGrantedRead(caller, request.Key, ByteString.Empty);
         }
 
         if (request.Lease != 0 && IsRestricted(caller?.Username))
@@ -170,7 +208,7 @@ internal sealed partial class AuthStore
         CheckWrite(caller, request.Key, request.RangeEnd);
         if (request.PrevKv)
         {
-            CheckRange(caller, request.Key, request.RangeEnd);
+            CheckGrantedRead(caller, request.Key, request.RangeEnd);
         }
     }
 
@@ -188,7 +226,7 @@ internal sealed partial class AuthStore
 
         foreach (Compare compare in request.Compare)
         {
-            CheckRange(caller, compare.Key, compare.RangeEnd);
+            CheckGrantedRead(caller, compare.Key, compare.RangeEnd);
         }
 
         foreach (RequestOp operation in request.Success.Concat(request.Failure))
@@ -196,7 +234,7 @@ internal sealed partial class AuthStore
             switch (operation.RequestCase)
             {
                 case RequestOp.RequestOneofCase.RequestRange:
-                    CheckRange(caller, operation.RequestRange.Key, operation.RequestRange.RangeEnd);
+                    CheckGrantedRead(caller, operation.RequestRange.Key, operation.RequestRange.RangeEnd);
                     break;
                 case RequestOp.RequestOneofCase.RequestPut:
                     CheckPut(caller, operation.RequestPut, keysOfLease);
@@ -213,7 +251,7 @@ internal sealed partial class AuthStore
 
     /// <summary>
     /// Checks that the caller may read, or write, each of the given keys, for example those of a lease. A user with the root role
-    /// always passes, even with an old token.
+    /// always passes, even with an old token. The backup role counts for reading, which no log entry does with a lease's keys.
     /// </summary>
     public void CheckKeys(AuthInfo? caller, IEnumerable<byte[]> keys, bool writes)
     {
@@ -226,7 +264,13 @@ internal sealed partial class AuthStore
         UserPermissions? permissions = null;
         foreach (byte[] key in keys)
         {
-            Check(permissions ??= PermissionsOf(caller), new KeyRange(key, []), writes);
+            permissions ??= PermissionsOf(caller);
+            if (!writes && permissions is { HasBackupRole: true })
+            {
+                return;
+            }
+
+            Check(permissions, new KeyRange(key, []), writes);
         }
     }
 
@@ -269,7 +313,7 @@ internal sealed partial class AuthStore
         }
         else if (request.Range is { } range)
         {
-            CheckRange(caller, range.Key, range.RangeEnd);
+            CheckGrantedRead(caller, range.Key, range.RangeEnd);
         }
         else if (request.LeaseRevoke is { } revoke)
         {

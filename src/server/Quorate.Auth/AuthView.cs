@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Quorate.Mvcc.Leasing;
+using Quorate.Protocol;
 using Quorate.Protocol.Authentication;
 
 namespace Quorate.Auth;
@@ -11,12 +12,6 @@ internal sealed record AuthView(
     bool IsEnabled, ulong Revision, IReadOnlyDictionary<string, User> Users, IReadOnlyDictionary<string, Role> Roles)
 {
     internal const string Root = "root";
-
-    /// <summary>
-    /// The role of those who may look, but not change. It must never count when a log entry is applied, because it is an ordinary
-    /// role without permissions to members of etcd.
-    /// </summary>
-    internal const string Observer = "quorate-observer";
 
     private readonly ConcurrentDictionary<string, UserPermissions> _permissions = new();
     private readonly ConcurrentDictionary<string, RangePermissions> _ranges = new();
@@ -30,11 +25,31 @@ internal sealed record AuthView(
 
     public bool HasRootRole(string user) => Users.TryGetValue(user, out User? found) && found.Roles.Contains(Root);
 
+    /// <summary>Returns the first of the given roles that a user has; null for none.</summary>
+    internal string? FindRole(string user, params ReadOnlySpan<string> roles)
+    {
+        if (Users.TryGetValue(user, out User? found))
+        {
+            foreach (string role in roles)
+            {
+                if (found.Roles.Contains(role))
+                {
+                    return role;
+                }
+            }
+        }
+
+        return null;
+    }
+
     /// <summary>
     /// Whether a caller may see all users, roles, limits and calls, and the names of all keys. It says nothing about values.
     /// </summary>
     internal bool MayObserve(AuthInfo? caller) => !IsEnabled || (caller is not null
-        && Users.TryGetValue(caller.Username, out User? found) && (found.Roles.Contains(Root) || found.Roles.Contains(Observer)));
+        && FindRole(caller.Username, Root, ReservedRoles.Observer, ReservedRoles.Backup) is not null);
+
+    /// <summary>Returns the role for which a user counts as an administrator; null for none. An observer is none.</summary>
+    internal string? AdministrativeRoleOf(string user) => FindRole(user, Root, ReservedRoles.Backup, ReservedRoles.Maintainer);
 
     internal UserPermissions PermissionsOf(string user) => _permissions.GetOrAdd(user, name =>
         PermissionsOf(Users.TryGetValue(name, out User? found) ? [.. found.Roles.Where(Roles.ContainsKey)] : []));
@@ -77,7 +92,10 @@ internal sealed record AuthView(
     /// </summary>
     private UserPermissions PermissionsOf(string[] roles) =>
         _permissionsByRoles.GetOrAdd(string.Concat(roles.Select(role => $"{role.Length}:{role}")),
-            _ => new([.. roles.Select(role => _ranges.GetOrAdd(role, name => new([Roles[name]])))]));
+            _ => new([.. roles.Select(role => _ranges.GetOrAdd(role, name => new([Roles[name]])))])
+            {
+                HasBackupRole = roles.Contains(ReservedRoles.Backup),
+            });
 
     private bool KeepsPermissions(AuthView basis, string role) => !basis.Roles.TryGetValue(role, out Role? before)
         || (Roles.TryGetValue(role, out Role? now)

@@ -13,6 +13,12 @@ internal sealed class UserPermissions(RangePermissions[] roles)
 {
     private WeakReference<RangePermissions>? _merged;
 
+    /// <summary>
+    /// Whether the user may read all keys in calls that put nothing into the log. The other members of this class ignore it,
+    /// because they also judge log entries.
+    /// </summary>
+    public bool HasBackupRole { get; init; }
+
     /// <summary>The ranges of all roles together. They may have to be built first.</summary>
     public RangePermissions Merged
     {

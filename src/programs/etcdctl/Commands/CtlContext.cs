@@ -2,6 +2,7 @@ using Grpc.Core;
 using Quorate.Admin.Plans;
 using Quorate.Client;
 using Quorate.Client.Connections;
+using Quorate.Client.Members;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Diagnosis;
 using Quorate.Etcdctl.Output;
@@ -183,7 +184,8 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
 
     /// <summary>
     /// Returns the message for an error. If no member has answered, it connects to the endpoints again and appends any causes
-    /// that it finds. It also notes for <c>FindMissingVotersAsync</c> whether the error may come from a lost quorum.
+    /// that it finds. It adds a line if Go etcd may have denied a reserved role. It also notes for <c>FindMissingVotersAsync</c>
+    /// whether the error may come from a lost quorum.
     /// </summary>
     /// <param name="endpoint">The endpoint that was called; null for all endpoints of the command.</param>
     public async Task<string> ExplainAsync(Exception error, string? endpoint = null)
@@ -194,6 +196,13 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         }
 
         string text = ErrorText.Of(error);
+        if (ReservedRoleAdvice.IsDenial(error) && _connections is [var first, ..])
+        {
+            EtcdClientOptions options = Connection.ToOptions(endpoint is null ? first.Endpoints : [endpoint]);
+            return await ReservedRoleAdvice.FindAsync(options, _token).ConfigureAwait(false) is { } advice
+                ? $"{text}\n{advice}" : text;
+        }
+
         if (!CallErrorClassifier.IsUnanswered(error))
         {
             return text;

@@ -3,6 +3,7 @@ using Quorate.Backup.Archive;
 using Quorate.Backup.Archive.Records;
 using Quorate.Backup.Stores;
 using Quorate.Client;
+using Quorate.Client.Members;
 using Quorate.Protocol;
 
 namespace Quorate.Backup.Capture;
@@ -80,12 +81,18 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
             }
             catch (EtcdException error) when (!_hasConnected && !error.IsTransient && ++_refusals >= options.Sources.Count)
             {
+                if (await FindAdviceAsync(error, member).ConfigureAwait(false) is { } advice)
+                {
+                    error.Description = $"{error.Message}. {advice}";
+                }
+
                 throw;
             }
             catch (Exception error) when (error is EtcdException or RpcException or OperationCanceledException)
             {
+                string text = (error as RpcException)?.Status.Detail ?? error.Message;
                 _failures.Add("source", $"cannot follow {options.Sources[member].Endpoints[0]}",
-                    (error as RpcException)?.Status.Detail ?? error.Message);
+                    await FindAdviceAsync(error, member).ConfigureAwait(false) is { } advice ? $"{text}. {advice}" : text);
             }
             catch (Exception error) when (!cancellation.IsCancellationRequested
                 && error is IOException or UnauthorizedAccessException)
@@ -105,6 +112,9 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
             pause = RetryPause.After(pause);
         }
     }
+
+    private async Task<string?> FindAdviceAsync(Exception error, int member) => ReservedRoleAdvice.IsDenial(error)
+        ? await ReservedRoleAdvice.FindAsync(options.Sources[member], token: null).ConfigureAwait(false) : null;
 
     private async Task FollowAsync(BackupRunContext run, int member, CancellationToken cancellation)
     {

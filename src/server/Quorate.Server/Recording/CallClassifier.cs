@@ -53,6 +53,9 @@ internal sealed class CallClassifier(RpcEffect effect)
         TxnRequest when Array.Exists(keys, static each => each.Action != Action.Read) => CallKinds.Write,
         AlarmRequest { Action: AlarmRequest.Types.AlarmAction.Get } => CallKinds.None,
         DowngradeRequest { Action: DowngradeRequest.Types.DowngradeAction.Validate } => CallKinds.None,
+
+        // It changes nothing. Clients send it to learn whether they have the role root.
+        Protocol.Tenants.LimitRequest { Limits.Count: 0 } => CallKinds.None,
         _ when effect == RpcEffect.Write => CallKinds.Write,
         _ when effect is RpcEffect.Admin or RpcEffect.Copy => CallKinds.Admin,
         _ => CallKinds.None,

@@ -15,11 +15,23 @@ internal enum Right
     /// <summary>The user needs permission for the keys in the request.</summary>
     Keys,
 
-    /// <summary>The user needs permission for the keys in the request, or the role quorate-observer.</summary>
+    /// <summary>The user needs permission for the keys in the request, or the role quorate-backup.</summary>
+    KeysOrBackup,
+
+    /// <summary>The user needs permission for the keys in the request, or the role quorate-observer or quorate-backup.</summary>
     KeysOrObserver,
 
-    /// <summary>The user needs the role root or quorate-observer.</summary>
+    /// <summary>The user needs the role root, quorate-observer or quorate-backup.</summary>
     RootOrObserver,
+
+    /// <summary>The user needs the role root or quorate-backup.</summary>
+    RootOrBackup,
+
+    /// <summary>The user needs the role root or quorate-maintainer.</summary>
+    RootOrMaintainer,
+
+    /// <summary>The user needs the role root, quorate-backup or quorate-maintainer.</summary>
+    RootOrBackupOrMaintainer,
 
     /// <summary>The user needs the root role.</summary>
     Root,

@@ -21,7 +21,16 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
     /// Users with write permission come last, because their writes would change the responses that the other users get.
     /// </summary>
     private static readonly string[] s_callers =
-        ["nobody", "none", "observer", "deleted", "old", "oldKeys", "reused", "keys", "root"];
+        ["nobody", "none", "observer", "backup", "maintainer", "deleted", "old", "oldKeys", "reused", "keys", "root"];
+
+    /// <summary>The column of each reserved role: what its user may do beyond a user without roles.</summary>
+    private static readonly Dictionary<string, Right[]> s_reserved = new()
+    {
+        ["observer"] = [Right.KeysOrObserver, Right.RootOrObserver],
+        ["backup"] =
+            [Right.KeysOrObserver, Right.RootOrObserver, Right.KeysOrBackup, Right.RootOrBackup, Right.RootOrBackupOrMaintainer],
+        ["maintainer"] = [Right.RootOrMaintainer, Right.RootOrBackupOrMaintainer],
+    };
 
     [Fact]
     public void Every_method_has_a_row() =>
@@ -122,9 +131,19 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
             "Status" => !rules.LetsUsersSeeStatus,
             "Defragment" or "Hash" or "HashKV" or "Snapshot" when rules.Version.Minor < 6 => true,
             "Observe" => caller != "keys" && caller != "root",
-            _ when (caller, right) is ("observer", Right.RootOrObserver) => true,
-            _ => hasWebTokens && caller == "old" && right is Right.Root or Right.RootOrObserver,
+            _ when IsAllowedByReservedRole(caller, right) => true,
+            _ => hasWebTokens && caller == "old" && WithoutReservedRoles(right) == Right.Root,
         };
+
+    private static bool IsAllowedByReservedRole(string caller, Right right) =>
+        s_reserved.TryGetValue(caller, out Right[]? rights) && rights.Contains(right);
+
+    private static Right WithoutReservedRoles(Right right) => right switch
+    {
+        Right.KeysOrObserver or Right.KeysOrBackup => Right.Keys,
+        Right.RootOrObserver or Right.RootOrBackup or Right.RootOrMaintainer or Right.RootOrBackupOrMaintainer => Right.Root,
+        _ => right,
+    };
 
     /// <summary>
     /// Returns the error that the caller should get for the method, or an empty string if the call is allowed. The server
@@ -134,9 +153,8 @@ public sealed class RightsMatrixTests(ITestOutputHelper output)
     {
         _ when method.EndsWith("/Authenticate", StringComparison.Ordinal) => "",
         _ when method.StartsWith("grpc.health.", StringComparison.Ordinal) => "",
-        ("observer", Right.KeysOrObserver or Right.RootOrObserver) => "",
-        (_, Right.KeysOrObserver) => ExpectedError(caller, method, Right.Keys, hasWebTokens),
-        (_, Right.RootOrObserver) => ExpectedError(caller, method, Right.Root, hasWebTokens),
+        _ when IsAllowedByReservedRole(caller, right) => "",
+        _ when WithoutReservedRoles(right) != right => ExpectedError(caller, method, WithoutReservedRoles(right), hasWebTokens),
         ("oldKeys" or "reused", Right.Root) when hasWebTokens => Denied,
         ("oldKeys" or "reused", _) => ExpectedError("old", method, right, hasWebTokens),
         ("deleted" or "old", _) when !hasWebTokens => Invalid,

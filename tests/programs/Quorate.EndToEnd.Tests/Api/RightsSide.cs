@@ -43,7 +43,7 @@ internal sealed class RightsSide : IDisposable
     /// <summary>
     /// Creates the users and enables auth. Besides root, there is a user with permission for the keys from k to l, one
     /// without a role, one that is deleted after logging in, an administrator and an ordinary user whose passwords change after
-    /// logging in, one whose name is then given to a new user, and an observer.
+    /// logging in, one whose name is then given to a new user, and one for each reserved role.
     /// </summary>
     public async Task EnableAsync()
     {
@@ -55,9 +55,12 @@ internal sealed class RightsSide : IDisposable
         };
         await _calls.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "keys" });
         await _calls.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "quorate-observer" });
+        await _calls.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "quorate-backup" });
+        await _calls.Auth.RoleAddAsync(new AuthRoleAddRequest { Name = "quorate-maintainer" });
         await _calls.Auth.RoleGrantPermissionAsync(new AuthRoleGrantPermissionRequest { Name = "keys", Perm = range });
         foreach ((string user, string? role) in ((string, string?)[])[("root", "root"), ("keys", "keys"), ("none", null),
-            ("deleted", "root"), ("old", "root"), ("oldKeys", "keys"), ("reused", "keys"), ("observer", "quorate-observer")])
+            ("deleted", "root"), ("old", "root"), ("oldKeys", "keys"), ("reused", "keys"), ("observer", "quorate-observer"),
+            ("backup", "quorate-backup"), ("maintainer", "quorate-maintainer")])
         {
             await _calls.Auth.UserAddAsync(new AuthUserAddRequest { Name = user, Password = "p", Options = new() });
             if (role is not null)
@@ -68,6 +71,9 @@ internal sealed class RightsSide : IDisposable
 
         await _calls.Cluster.MemberAddAsync(new MemberAddRequest { PeerURLs = { "http://127.0.0.1:8" }, IsLearner = true });
         await _calls.Leases.LeaseGrantAsync(new LeaseGrantRequest { ID = RightsTable.Lease, TTL = 600 });
+
+        // Observe responds only once the election has a leader. This is the key of the table's campaigns, which continue it.
+        await _calls.Kv.PutAsync(new PutRequest { Key = ByteString.CopyFromUtf8("kk/1000") });
         await _calls.Auth.AuthEnableAsync(new AuthEnableRequest());
         await LogInAsync("deleted");
         await LogInAsync("old");
@@ -89,6 +95,8 @@ internal sealed class RightsSide : IDisposable
         await LogInAsync("keys");
         await LogInAsync("none");
         await LogInAsync("observer");
+        await LogInAsync("backup");
+        await LogInAsync("maintainer");
     }
 
     /// <summary>

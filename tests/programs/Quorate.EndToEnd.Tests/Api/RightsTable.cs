@@ -17,9 +17,12 @@ internal static class RightsTable
     public const long Lease = 0x1000;
 
     private static readonly ByteString s_key = ByteString.CopyFromUtf8("k");
+    private static readonly ByteString s_election = ByteString.CopyFromUtf8("kk");
     private static readonly ByteString s_entry = ByteString.CopyFromUtf8("k/1000");
 
     private static readonly string s_file = Convert.ToBase64String("""{"kvs":[{"key":"aw==","value":"dg=="}]}"""u8);
+
+    private static readonly TxnRequest s_comparison = new() { Compare = { new Compare { Key = s_key, Version = 1 } } };
 
     private static readonly LeaderKey s_leader = new() { Name = s_key, Key = s_entry, Rev = 1 };
 
@@ -29,17 +32,22 @@ internal static class RightsTable
 
     public static IReadOnlyList<(string Method, IMessage Request, Right Right)> Rows { get; } =
     [
-        ("etcdserverpb.KV/Range", new RangeRequest { Key = s_key }, Right.Keys),
-        ("etcdserverpb.KV/RangeStream", new RangeRequest { Key = s_key }, Right.Keys),
+        ("etcdserverpb.KV/Range", new RangeRequest { Key = s_key }, Right.KeysOrBackup),
+        ("etcdserverpb.KV/RangeStream", new RangeRequest { Key = s_key }, Right.KeysOrBackup),
         ("etcdserverpb.KV/Put", new PutRequest { Key = s_key, PrevKv = true }, Right.Keys),
         ("etcdserverpb.KV/DeleteRange", new DeleteRangeRequest { Key = s_key, PrevKv = true }, Right.Keys),
         ("etcdserverpb.KV/Txn",
-            new TxnRequest { Success = { new RequestOp { RequestRange = new RangeRequest { Key = s_key } } } }, Right.Keys),
+            new TxnRequest { Success = { new RequestOp { RequestRange = new RangeRequest { Key = s_key } } } },
+            Right.KeysOrBackup),
+
+        // A nested transaction goes through the log even if it only reads, and no reserved role counts there.
+        ("etcdserverpb.KV/Txn", new TxnRequest { Success = { new RequestOp { RequestTxn = s_comparison } } }, Right.Keys),
         ("etcdserverpb.KV/Txn", new TxnRequest { Failure = { new RequestOp { RequestPut = new PutRequest { Key = s_key } } } },
             Right.Keys),
         ("etcdserverpb.KV/Txn", new TxnRequest(), Right.None),
-        ("etcdserverpb.KV/Compact", new CompactionRequest { Revision = 1_000_000 }, Right.Root),
-        ("etcdserverpb.Watch/Watch", new WatchRequest { CreateRequest = new WatchCreateRequest { Key = s_key } }, Right.Keys),
+        ("etcdserverpb.KV/Compact", new CompactionRequest { Revision = 1_000_000 }, Right.RootOrMaintainer),
+        ("etcdserverpb.Watch/Watch", new WatchRequest { CreateRequest = new WatchCreateRequest { Key = s_key } },
+            Right.KeysOrBackup),
         ("etcdserverpb.Lease/LeaseGrant", new LeaseGrantRequest { TTL = 1 }, Right.Login),
         ("etcdserverpb.Lease/LeaseRevoke", new LeaseRevokeRequest { ID = 77 }, Right.Login),
         ("etcdserverpb.Lease/LeaseKeepAlive", new LeaseKeepAliveRequest { ID = 77 }, Right.Login),
@@ -53,13 +61,15 @@ internal static class RightsTable
             Right.Root),
         ("etcdserverpb.Cluster/MemberPromote", new MemberPromoteRequest { ID = 77 }, Right.Root),
         ("etcdserverpb.Maintenance/Alarm", new AlarmRequest(), Right.Login),
-        ("etcdserverpb.Maintenance/Alarm", new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate }, Right.Root),
+        ("etcdserverpb.Maintenance/Alarm", new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Deactivate },
+            Right.RootOrMaintainer),
+        ("etcdserverpb.Maintenance/Alarm", new AlarmRequest { Action = AlarmRequest.Types.AlarmAction.Activate }, Right.Root),
         ("etcdserverpb.Maintenance/Status", new StatusRequest(), Right.Login),
-        ("etcdserverpb.Maintenance/Defragment", new DefragmentRequest(), Right.Root),
-        ("etcdserverpb.Maintenance/Hash", new HashRequest(), Right.Root),
-        ("etcdserverpb.Maintenance/HashKV", new HashKVRequest(), Right.Root),
-        ("etcdserverpb.Maintenance/Snapshot", new SnapshotRequest(), Right.Root),
-        ("etcdserverpb.Maintenance/MoveLeader", new MoveLeaderRequest { TargetID = 77 }, Right.Root),
+        ("etcdserverpb.Maintenance/Defragment", new DefragmentRequest(), Right.RootOrMaintainer),
+        ("etcdserverpb.Maintenance/Hash", new HashRequest(), Right.RootOrBackupOrMaintainer),
+        ("etcdserverpb.Maintenance/HashKV", new HashKVRequest(), Right.RootOrBackupOrMaintainer),
+        ("etcdserverpb.Maintenance/Snapshot", new SnapshotRequest(), Right.RootOrBackup),
+        ("etcdserverpb.Maintenance/MoveLeader", new MoveLeaderRequest { TargetID = 77 }, Right.RootOrMaintainer),
         ("etcdserverpb.Maintenance/Downgrade", new DowngradeRequest { Version = "3.0" }, Right.Root),
         ("etcdserverpb.Auth/AuthEnable", new AuthEnableRequest(), Right.Root),
         ("etcdserverpb.Auth/AuthStatus", new AuthStatusRequest(), Right.None),
@@ -82,11 +92,10 @@ internal static class RightsTable
             Right.Root),
         ("v3lockpb.Lock/Lock", new LockRequest { Name = s_key, Lease = Lease }, Right.Keys),
         ("v3lockpb.Lock/Unlock", new UnlockRequest { Key = s_entry }, Right.Keys),
-        ("v3electionpb.Election/Campaign", new CampaignRequest { Name = ByteString.CopyFromUtf8("kk"), Lease = Lease },
-            Right.Keys),
+        ("v3electionpb.Election/Campaign", new CampaignRequest { Name = s_election, Lease = Lease }, Right.Keys),
         ("v3electionpb.Election/Proclaim", new ProclaimRequest { Leader = s_leader }, Right.Keys),
-        ("v3electionpb.Election/Leader", new LeaderRequest { Name = s_key }, Right.Keys),
-        ("v3electionpb.Election/Observe", new LeaderRequest { Name = ByteString.CopyFromUtf8("kk") }, Right.Keys),
+        ("v3electionpb.Election/Leader", new LeaderRequest { Name = s_key }, Right.KeysOrBackup),
+        ("v3electionpb.Election/Observe", new LeaderRequest { Name = s_election }, Right.KeysOrBackup),
         ("v3electionpb.Election/Resign", new ResignRequest { Leader = s_leader }, Right.Keys),
         ("grpc.health.v1.Health/Check", new Empty(), Right.None),
         ("grpc.health.v1.Health/List", new Empty(), Right.None),
@@ -111,7 +120,7 @@ internal static class RightsTable
         ("revisions", null, Right.User),
         ("console/session", "{}", Right.None),
         ("console/sizes", """{"prefix":"aw==","separator":"/"}""", Right.KeysOrObserver),
-        ("console/relay", """{"path":"/v3/maintenance/hash","member":"{id}","request":"{}"}""", Right.Root),
+        ("console/relay", """{"path":"/v3/maintenance/hash","member":"{id}","request":"{}"}""", Right.RootOrBackupOrMaintainer),
         ("console/members", "{}", Right.Login),
         ("console/members/join", """{"name":"new"}""", Right.Login),
         ("console/members/start", """{"name":"new","peerUrl":"http://127.0.0.1:9"}""", Right.Login),
@@ -120,13 +129,16 @@ internal static class RightsTable
         ("console/top", """{"sort":"calls","seconds":"60","limit":"1"}""", Right.User),
         ("console/calls", """{"kind":"all","limit":"1"}""", Right.User),
         ("console/limits", "{}", Right.User),
-        ("console/export", """{"prefix":"aw=="}""", Right.Keys),
-        ("console/undo/plan", """{"prefix":"aw==","revision":"1","until":"0"}""", Right.Keys),
-        ("console/undo/write", """{"prefix":"aw==","steps":[]}""", Right.Keys),
-        ("console/move/plan", """{"from":"aw==","to":"a2s=","separator":"/"}""", Right.Keys),
-        ("console/move/write", """{"from":"aw==","to":"a2s=","separator":"/","revision":"1","digest":"1-1"}""", Right.Keys),
-        ("console/import/plan", $$"""{"prefix":"aw==","file":"{{s_file}}"}""", Right.Keys),
-        ("console/import/check", $$"""{"prefix":"aw==","file":"{{s_file}}","revision":"1","digest":"1-1"}""", Right.Keys),
+        ("console/export", """{"prefix":"aw=="}""", Right.KeysOrBackup),
+
+        // These requests only read: those for writing have no steps, or the digest of another plan.
+        ("console/undo/plan", """{"prefix":"aw==","revision":"1","until":"0"}""", Right.KeysOrBackup),
+        ("console/undo/write", """{"prefix":"aw==","steps":[]}""", Right.KeysOrBackup),
+        ("console/move/plan", """{"from":"aw==","to":"a2s=","separator":"/"}""", Right.KeysOrBackup),
+        ("console/move/write", """{"from":"aw==","to":"a2s=","separator":"/","revision":"1","digest":"1-1"}""",
+            Right.KeysOrBackup),
+        ("console/import/plan", $$"""{"prefix":"aw==","file":"{{s_file}}"}""", Right.KeysOrBackup),
+        ("console/import/check", $$"""{"prefix":"aw==","file":"{{s_file}}","revision":"1","digest":"1-1"}""", Right.KeysOrBackup),
     ];
 
     /// <summary>Whether etcd has a method. Whether it has Health/List depends on its gRPC library.</summary>

@@ -68,6 +68,23 @@ public sealed class CertificateLoginTests : IAsyncDisposable
         Assert.True(_wrong.Count == 0, string.Join('\n', _wrong));
     }
 
+    [Fact]
+    public async Task The_reserved_roles_that_replace_root_do_not_log_in_by_certificate_over_JSON_either()
+    {
+        await StartAsync();
+        foreach ((string role, string users) in
+            ((string, string)[])[("maintainer", "ann/nameless"), ("backup", $"{All}/nameless")])
+        {
+            await _cluster.Admin.RunAsync("role", "add", $"quorate-{role}");
+            await _cluster.Admin.RunAsync("user", "grant-role", "ann", $"quorate-{role}");
+            await CatchUpAsync();
+            await CheckAsync("CN=ann", _cluster.Members[0], users);
+            await _cluster.Admin.RunAsync("role", "delete", $"quorate-{role}");
+        }
+
+        Assert.True(_wrong.Count == 0, string.Join('\n', _wrong));
+    }
+
     /// <summary>The one difference is that Go etcd refuses any JSON request with a common name, even one with a token.</summary>
     [Fact]
     [Interop]

@@ -107,7 +107,9 @@ public sealed class SecretOnHostsTests
 
     private async Task AssertKubernetesWorksAsync()
     {
-        await AdminAsync("user add kube --no-password", "user grant-role kube root", $"{Issue} kube --pem");
+        await AdminAsync("role add quorate-maintainer", "role add kube", "role grant-permission kube readwrite compact_rev_key",
+            "role grant-permission kube readwrite /registry/ --prefix", "user add kube --no-password",
+            "user grant-role kube kube", "user grant-role kube quorate-maintainer", $"{Issue} kube --pem");
         await ControlPlane.WriteServiceAccountKeysAsync(_admin.Folder);
         await File.WriteAllTextAsync($"{_admin.Folder}/tokens", "secret,test,1\n");
         await File.WriteAllTextAsync($"{_admin.Folder}/namespace.json", """{ "metadata": { "name": "secured" } }""");

@@ -109,7 +109,7 @@ internal sealed class CertificateLogin(AuthStore auth, ApiOptions options)
         if (call is GatewayCallContext)
         {
             // A reverse proxy may leave no trace, so it must at least never lend the rights of an administrator.
-            bool isAdministrator = view.HasRootRole(name.Text);
+            bool isAdministrator = view.AdministrativeRoleOf(name.Text) is not null;
             return isUnknownUri || isAdministrator ? null : name.Text;
         }
 

@@ -35,9 +35,9 @@ internal sealed class CertificateRefusalAdvice(Member member, CertificateLogin l
             return $"a request {trace} does not log in by certificate; use a password";
         }
 
-        if (member.Auth.View.HasRootRole(name))
+        if (member.Auth.View.AdministrativeRoleOf(name) is { } role)
         {
-            return "a user with the role root does not log in to the JSON gateway by certificate; use a password, or gRPC";
+            return $"a user with the role {role} does not log in to the JSON gateway by certificate; use a password, or gRPC";
         }
 
         if (caller.Standing.FollowsEtcd)
@@ -79,7 +79,8 @@ internal sealed class CertificateRefusalAdvice(Member member, CertificateLogin l
 
         if (call is GatewayCallContext)
         {
-            return CertificateLogin.FindTraceOfRelay(CallMetadata.HttpOf(call)) is null && !member.Auth.View.HasRootRole(name);
+            return CertificateLogin.FindTraceOfRelay(CallMetadata.HttpOf(call)) is null
+                && member.Auth.View.AdministrativeRoleOf(name) is null;
         }
 
         return name != standing.Name.Text && !CertificateLogin.IsRelayed(call);

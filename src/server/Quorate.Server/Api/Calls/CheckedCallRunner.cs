@@ -199,6 +199,15 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
             case RpcRight.User:
                 _member.Auth.CheckUser(caller);
                 break;
+            case RpcRight.Backup:
+                _member.Auth.CheckAdmin(caller, ReservedRoles.Backup);
+                break;
+            case RpcRight.Maintainer:
+                _member.Auth.CheckAdmin(caller, ReservedRoles.Maintainer);
+                break;
+            case RpcRight.BackupOrMaintainer:
+                _member.Auth.CheckAdmin(caller, ReservedRoles.Backup, ReservedRoles.Maintainer);
+                break;
             default:
                 _member.Auth.CheckAdmin(caller);
                 break;

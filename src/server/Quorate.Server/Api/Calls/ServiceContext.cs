@@ -198,14 +198,6 @@ internal sealed class ServiceContext(Member member, ApiOptions options)
     /// </summary>
     internal static Caller OriginOf(ServerCallContext call) => (call as ClientCall)?.Caller ?? Caller.None;
 
-    public async ValueTask CheckAdminAsync(ServerCallContext call)
-    {
-        if (member.Auth.IsEnabled)
-        {
-            member.Auth.CheckAdmin(await CallerAsync(call).ConfigureAwait(false));
-        }
-    }
-
     /// <summary>
     /// Completes when this member has applied all that was committed before the call, so that a read of its local state is
     /// linearizable. A failure is counted in the metrics, and thrown.

@@ -105,7 +105,7 @@ internal sealed class Contender
         {
             AuthInfo? caller = await _services.CallerAsync(_call).ConfigureAwait(false);
             Member.Auth.CheckWrite(caller, Key, ByteString.Empty);
-            Member.Auth.CheckRange(caller, _queue.Prefix, _queue.End);
+            Member.Auth.CheckGrantedRead(caller, _queue.Prefix, _queue.End);
             return caller;
         }
     }

@@ -235,7 +235,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         try
         {
             AuthInfo? caller = await ReaderAsync(RequestValidation.IsSerializable(request), pending).ConfigureAwait(false);
-            services.Member.Auth.CheckTxn(caller, request, static _ => []);
+            services.Member.Auth.CheckReadOnlyTxn(caller, request);
             services.ExternalCallers.ThrowIfRefused(pending.Context);
             readStart = Stopwatch.GetTimestamp();
             response = await PlanReadAsync(caller, request, pending.Context).ConfigureAwait(false);

@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Security.Cryptography;
 using Google.Protobuf;
 using Grpc.Core;
+using Quorate.Auth;
 using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Text;
 using Quorate.Fairness;
@@ -35,9 +36,12 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
             throw new RpcException(new Status(StatusCode.InvalidArgument, "etcdserver: unknown alarm type"));
         }
 
-        if (request.Action != AlarmRequest.Types.AlarmAction.Get)
+        if (request.Action != AlarmRequest.Types.AlarmAction.Get && services.Member.Auth.IsEnabled)
         {
-            await services.CheckAdminAsync(context).ConfigureAwait(false);
+            // Raising an alarm stops the writes of the whole cluster, so it is left to root.
+            AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+            services.Member.Auth.CheckAdmin(caller,
+                request.Action == AlarmRequest.Types.AlarmAction.Deactivate ? [ReservedRoles.Maintainer] : []);
         }
 
         AlarmResponse response = await services
