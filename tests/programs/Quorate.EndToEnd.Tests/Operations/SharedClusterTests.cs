@@ -22,7 +22,7 @@ public sealed class SharedClusterTests : IDisposable
     public Task Ten_teams_come_move_and_go_on_Go_etcd(string release) => RunTeamsAsync(GoEtcd.Of(release).Etcd, hasLimits: false);
 
     [Fact]
-    public async Task A_team_gets_access_and_moves_to_a_cluster_of_its_own_as_the_manual_says()
+    public async Task A_team_gets_access_and_moves_to_a_cluster_of_its_own_and_is_offboarded_as_the_manual_says()
     {
         await using TestCluster shared = await StartAsync(Programs.Etcd), own = await TestCluster.StartAsync([Programs.Etcd]);
         await using EtcdClient root = Connect(shared, "root"), destination = Patient.Client(own.Members[0].Host.ClientUrl);
@@ -32,7 +32,7 @@ public sealed class SharedClusterTests : IDisposable
         string[] access = ManualShell.Blocks("limits.md", "Keep access in a file");
         await TypeAsync(access[0]);
         File.WriteAllText($"{_folder}/access.json", Regex.Match(page, "(?s)```json\n(.*?)```").Groups[1].Value);
-        await TypeAsync(access[1]);
+        await ImportAsync();
         await root.ChangePasswordAsync("team-a", "secret");
         await using EtcdClient team = Connect(shared, "team-a");
         await team.PutAsync("/team-a/early", "1");
@@ -52,7 +52,23 @@ public sealed class SharedClusterTests : IDisposable
         await mirror.PrintedAsync($"Reached revision {revision} of the source");
 
         Assert.Equal("/team-a/early\n\n/team-a/late\n\n",
-            await Ctl.To(own.Members[0]).RunAsync("get", "--prefix", "", "--keys-only"));
+            await Ctl.To(own.Members[0]).RunAsync("get", "--prefix", "", "--keys-only", "--command-timeout=1m"));
+
+        await mirror.StopAsync();
+        File.WriteAllText($"{_folder}/access.json", """{"users": {"root": ["root"]}, "limits": []}""");
+        Assert.Contains("delete  user \"team-a\": role \"team-a\"",
+            await TypeAsync($"{access[1].Split('\n')[^1].Split('#')[0]} && exit 1; test $? = 6"));
+        await ImportAsync();
+        await TypeAsync(ManualShell.Block("limits.md", "Offboard a team"));
+        await Assert.ThrowsAsync<EtcdException>(() => team.GetAsync("/team-a/early"));
+        Assert.Contains("/team-a/late", File.ReadAllText($"{_folder}/team-a.json"));
+        Assert.Equal("/team-b/busy\n\n", await TypeAsync("etcdctl get --prefix '' --keys-only; etcdctl limit list"));
+
+        async Task ImportAsync()
+        {
+            string digest = Regex.Match(await TypeAsync(access[1].Split('\n')[0]), @"--plan-digest=(\S+)").Groups[1].Value;
+            await TypeAsync(access[1].Replace("DIGEST", digest, StringComparison.Ordinal));
+        }
     }
 
     private static async Task<TestCluster> StartAsync(string program)

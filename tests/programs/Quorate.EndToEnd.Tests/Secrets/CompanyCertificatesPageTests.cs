@@ -37,6 +37,10 @@ public sealed class CompanyCertificatesPageTests : IAsyncDisposable
         await RunAsync("vault secrets enable pki", "vault write pki/root/generate/internal common_name=Company");
 
         await RunAsync(Blocks("Trust the issuer"));
+        await RunAsync("""
+            echo '{"roles": {"pay": [{"allow": "readwrite", "prefix": "/pay/"}]},
+              "users": {"ann": ["pay"], "deploy": ["pay"], "spiffe://corp/ns/pay/sa/api": ["pay"]}}' | etcdctl auth import - --yes
+            """);
         Assert.EndsWith("OK\n", await RunAsync(Blocks("A person")));
         Assert.Contains("\"value\":\"YW5u\"", await RunAsync(Blocks("A CI job")));
         Assert.EndsWith("/pay/owner\nann\n", await RunAsync(Blocks("A pod")));
