@@ -1,7 +1,6 @@
 using Google.Protobuf;
 using Quorate.Client;
 using Quorate.Client.Connections;
-using Quorate.Client.Members;
 using Quorate.CommandLine;
 using Quorate.Protocol.Tenants;
 

@@ -2,7 +2,6 @@ using Grpc.Core;
 using Quorate.Admin.Plans;
 using Quorate.Client;
 using Quorate.Client.Connections;
-using Quorate.Client.Members;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Diagnosis;
 using Quorate.Etcdctl.Output;

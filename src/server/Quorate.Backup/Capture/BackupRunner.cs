@@ -3,7 +3,6 @@ using Quorate.Backup.Archive;
 using Quorate.Backup.Archive.Records;
 using Quorate.Backup.Stores;
 using Quorate.Client;
-using Quorate.Client.Members;
 using Quorate.Protocol;
 
 namespace Quorate.Backup.Capture;

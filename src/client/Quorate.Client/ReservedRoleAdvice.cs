@@ -2,7 +2,7 @@ using Grpc.Core;
 using Quorate.Client.Connections;
 using Quorate.Protocol;
 
-namespace Quorate.Client.Members;
+namespace Quorate.Client;
 
 /// <summary>Explains a denial by a member of Go etcd, to which the <see cref="ReservedRoles"/> are empty roles.</summary>
 internal static class ReservedRoleAdvice

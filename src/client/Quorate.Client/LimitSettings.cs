@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Protocol.Tenants;
 
-namespace Quorate.Client.Members;
+namespace Quorate.Client;
 
 /// <summary>Reads the settings that a member reports along with its limits. Any user may, also through the gRPC proxy.</summary>
 internal static class LimitSettings
