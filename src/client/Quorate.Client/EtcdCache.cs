@@ -369,8 +369,8 @@ public class EtcdCache : IAsyncDisposable
                 page = await client.AtAllowedRateAsync(() => client.RangeAsync(rest, options, cancellation), cancellation)
                     .ConfigureAwait(false);
             }
-            catch (EtcdException error) when (limit > 1 && error is
-                { Code: StatusCode.ResourceExhausted, IsTransient: false, Kind: not EtcdErrorKind.LimitExceeded })
+            catch (EtcdException error) when (limit > 1
+                && error is { Code: StatusCode.ResourceExhausted, IsTransient: false, Kind: not EtcdErrorKind.LimitExceeded })
             {
                 // The page is larger than the client may receive or the member may send, so ask for half as many pairs.
                 limit /= 2;

@@ -144,8 +144,8 @@ internal static class SpaceUseReader
             {
                 request.Revision = 0;
             }
-            catch (EtcdException error) when (request.Limit > 1 && error is
-                { Code: StatusCode.ResourceExhausted or StatusCode.DeadlineExceeded, Kind: not EtcdErrorKind.LimitExceeded })
+            catch (EtcdException error) when (request.Limit > 1 && error.Kind != EtcdErrorKind.LimitExceeded
+                && error.Code is StatusCode.ResourceExhausted or StatusCode.DeadlineExceeded)
             {
                 request.Limit = request.Limit > FirstPageKeys ? FirstPageKeys : 1;
             }
