@@ -47,27 +47,21 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
     /// <exception cref="DataAppearedException">The start must be repeated.</exception>
     public async Task<Member> RunAsync(CancellationToken cancellation)
     {
-        Task<MemberParts> creating = HasLog() ? StartFromLogAsync(cancellation) : StartEmptyAsync(cancellation);
+        // The host has done these two steps too, to prepare its ports and flags. But it may have waited for DNS or a discovery
+        // service since, and a disk may have been mounted meanwhile.
+        if (joiner is not null)
+        {
+            SpareLearnerData.In(_settings).FinishDiscarding();
+        }
+
+        bool hasLog = joiner is not { BeganEmpty: true } && WriteAheadLog.Exists(_settings.Files, _settings.LogDirectory);
+        Task<MemberParts> creating = hasLog ? StartFromLogAsync(cancellation) : StartEmptyAsync(cancellation);
         var member = new Member(await creating.ConfigureAwait(false));
         joiner?.Attach(member);
         Identified?.Invoke(member);
         member.Start();
         joiner?.Follow(member);
         return member;
-    }
-
-    /// <summary>
-    /// The host has looked at the directory too, to prepare its ports and flags. But it may have waited for DNS or a discovery
-    /// service since, and a disk may have been mounted meanwhile. A first start would overwrite that disk's log.
-    /// </summary>
-    private bool HasLog()
-    {
-        if (joiner is not null)
-        {
-            SpareLearnerData.In(_settings).FinishDiscarding();
-        }
-
-        return joiner is not { BeganEmpty: true } && WriteAheadLog.Exists(_settings.Files, _settings.LogDirectory);
     }
 
     private async Task<MemberParts> StartEmptyAsync(CancellationToken cancellation)
@@ -89,9 +83,9 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
 
         ClusterMember own = cluster.Members.First(member =>
             kind == StartKind.Enrol ? member.IsAtAnyOf(options.PeerUrls) : member.Name == options.Name);
-        BootstrapResult created = directory.Create(cluster, own.Id);
+        directory.OpenEmpty();
         SpareLearnerData.In(options).ForgetDiscarding();
-        return Finish(kind, directory, created, cluster, options);
+        return Finish(kind, directory, directory.Create(cluster, own.Id), cluster, options);
     }
 
     /// <summary>

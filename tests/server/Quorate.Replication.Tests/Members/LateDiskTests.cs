@@ -20,7 +20,7 @@ public sealed class LateDiskTests
         directory.Prepare(hasLog: false);
         WriteAheadLog.Create(options.Files, options.LogDirectory, [1], false).Dispose();
 
-        var refusal = Assert.Throws<BootstrapException>(() => directory.Create(new RemoteCluster(1, []), id: 1));
+        var refusal = Assert.Throws<BootstrapException>(directory.OpenEmpty);
 
         Assert.StartsWith("a log has appeared", refusal.Message, StringComparison.Ordinal);
     }
