@@ -23,30 +23,41 @@ internal static class ReservedRoleAdvice
             return null;
         }
 
-        options = options with { CallTimeout = s_timeout, WaitsForMember = false };
-        string?[] roles = await Task.WhenAll(options.Endpoints.Select(endpoint =>
-            FindIgnoredRolesAsync(options with { Endpoints = [endpoint] }, user, token))).ConfigureAwait(false);
-        string[] endpoints = [.. options.Endpoints.Where((_, index) => roles[index] is not null)];
-        return endpoints.Length == 0 ? null
-            : $"Go etcd runs at {string.Join(", ", endpoints)}, and gives no rights for {roles.OfType<string>().First()}. "
-                + "Use a Quorate member, or a user with the role root.";
+        // The first member that settles the question ends the search, so a silent one does not delay an ordinary denial.
+        using var settled = new CancellationTokenSource(s_timeout);
+        options = options with { WaitsForMember = false };
+        Task<Finding?>[] probes = [.. options.Endpoints.Select(endpoint => AskAsync(options, endpoint, user, token, settled))];
+        Finding?[] findings = await Task.WhenAll(probes).ConfigureAwait(false);
+        return findings.FirstOrDefault(each => each is not null) is { } found
+            ? $"Go etcd runs at {found.Endpoint}, and gives no rights for {found.Roles}. If you rely on that role, use a Quorate "
+                + "member."
+            : null;
     }
 
-    /// <summary>Returns the user's reserved roles as a text; null if it has none, or the member may be Quorate's.</summary>
-    private static async Task<string?> FindIgnoredRolesAsync(EtcdClientOptions options, string user, string? token)
+    /// <summary>Returns null if the user has no reserved role, or the member may be Quorate's.</summary>
+    private static async Task<Finding?> AskAsync(EtcdClientOptions options, string endpoint, string user, string? token,
+        CancellationTokenSource settled)
     {
-        await using var client = new EtcdClient(options);
+        await using var client = new EtcdClient(options with { Endpoints = [endpoint] });
         client.Connection.Token = token ?? client.Connection.Token;
         try
         {
-            string[] roles = [.. (await client.GetRolesAsync(user).ConfigureAwait(false)).Where(ReservedRoles.Contains)];
-            return roles.Length > 0 && await LimitSettings.ReadAsync(client).ConfigureAwait(false) is null
-                ? string.Join(" or ", roles.Select(role => $"the role {role}")) : null;
+            IReadOnlyList<string> all = await client.GetRolesAsync(user, settled.Token).ConfigureAwait(false);
+            string[] roles = [.. all.Where(ReservedRoles.Contains).Select(role => $"the role {role}")];
+            if (roles.Length > 0 && await LimitSettings.ReadAsync(client, settled.Token).ConfigureAwait(false) is not null)
+            {
+                return null;
+            }
+
+            await settled.CancelAsync().ConfigureAwait(false);
+            return roles.Length > 0 ? new Finding(endpoint, string.Join(" or ", roles)) : null;
         }
-        catch (EtcdException)
+        catch (Exception error) when (error is EtcdException or OperationCanceledException)
         {
             // The denial is reported all the same.
             return null;
         }
     }
+
+    private sealed record Finding(string Endpoint, string Roles);
 }
