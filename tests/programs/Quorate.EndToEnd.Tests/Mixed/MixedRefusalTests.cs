@@ -2,7 +2,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Mixed;
 
-/// <summary>A member that cannot join a Go etcd cluster logs the reason and the remedy.</summary>
+/// <summary>A member that cannot join a Go etcd cluster logs the reason and the remedy, and harms no member.</summary>
 [Interop]
 public sealed class MixedRefusalTests
 {
@@ -32,6 +32,22 @@ public sealed class MixedRefusalTests
         Assert.Contains("--initial-cluster-state=existing", stray.Program!.Output, StringComparison.Ordinal);
         Assert.False(stray.Program.HasExited);
         Assert.DoesNotContain("stray", await ctl.RunAsync("member", "list"), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [GoReleases]
+    public async Task The_status_of_authentication_is_refused_beside_a_member_that_would_crash_at_its_entry(string release)
+    {
+        var go = GoEtcd.Of(release);
+        await using TestCluster cluster = MixedClusters.Create(go.Minor, Host.Loopbacks(2), [go.Etcd, Programs.Etcd]);
+        cluster.Members[1].ExtraArguments.Add("--compat-version=3.5");
+        await MixedClusters.StartAsync(cluster);
+        await cluster.VersionDecidedAsync();
+
+        Command status = await Ctl.To(cluster.Members[1]).TryAsync("auth", "status", "--command-timeout=1m");
+
+        Assert.Equal(go.Minor == "3.4", status.Error.Contains("unknown method AuthStatus", StringComparison.Ordinal));
+        Assert.Equal("OK\n", await Ctl.To(cluster.Members[0]).RunAsync("put", "key", "value", "--command-timeout=1m"));
     }
 
     private static async Task RefusesAsync(ClusterMember member, string reason, string remedy)

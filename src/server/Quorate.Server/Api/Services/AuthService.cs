@@ -27,9 +27,17 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
         ProposeAsync(new InternalRaftRequest { AuthDisable = request }, context,
             static (AuthDisableResponse response) => response.Header);
 
-    public override Task<AuthStatusResponse> AuthStatus(AuthStatusRequest request, ServerCallContext context) =>
-        ProposeAsync(new InternalRaftRequest { AuthStatus = request }, context,
+    public override Task<AuthStatusResponse> AuthStatus(AuthStatusRequest request, ServerCallContext context)
+    {
+        // A member of 3.4 does not know this entry, and crashes when it applies it.
+        if (services.Member.KnowsMembersOf34)
+        {
+            throw new EtcdException(StatusCode.Unimplemented, "unknown method AuthStatus for service etcdserverpb.Auth");
+        }
+
+        return ProposeAsync(new InternalRaftRequest { AuthStatus = request }, context,
             static (AuthStatusResponse response) => response.Header);
+    }
 
     public override async Task<AuthenticateResponse> Authenticate(AuthenticateRequest request, ServerCallContext context)
     {
