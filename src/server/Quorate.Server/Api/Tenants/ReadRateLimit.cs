@@ -60,9 +60,8 @@ internal sealed class ReadRateLimit(StoredLimit role, TimeProvider time) : RateL
             Drain();
             if (IsSmall(totals))
             {
-                // Nothing slows small reads down, so their debt is capped at one second. Otherwise a busy hour of them could keep
-                // the user's lists refused for days.
-                Fill(totals.Size, ceiling: 2.0 * Role.Max);
+                // Nothing slows small reads down, so they never fill the bucket. Otherwise they could starve all larger ones.
+                Fill(totals.Size, ceiling: Role.Max - 1);
                 return;
             }
 
@@ -71,7 +70,8 @@ internal sealed class ReadRateLimit(StoredLimit role, TimeProvider time) : RateL
                 ThrowIfFull();
             }
 
-            Fill(totals.Size);
+            // The debt is at most one response, even after many that could not be refused.
+            Fill(totals.Size, ceiling: (double)Role.Max + totals.Size);
         }
     }
 

@@ -302,17 +302,26 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
-    public void Small_reads_count_but_leave_a_debt_of_at_most_one_second()
+    public void Small_reads_use_up_the_burst_but_do_not_starve_larger_ones()
     {
         Assert.True(Passes(Put("/a/1")) && Passes(Put("/a/2")));
         Set("read-bytes-per-second=1000:u");
         Assert.All(Enumerable.Range(0, 100), _ => Read("/a/1"));
 
-        TimeSpan wait = Assert.Throws<EtcdException>(() => Read("/a/", "/a0")).RetryAfter!.Value;
-
-        Assert.Equal(1, wait.TotalSeconds, 0.01);
-        _cluster.RunFor(wait);
         Read("/a/", "/a0");
+
+        Assert.Equal(2 * 0.936, Assert.Throws<EtcdException>(() => Read("/a/", "/a0")).RetryAfter!.Value.TotalSeconds, 0.05);
+    }
+
+    [Fact]
+    public void Reads_in_writing_transactions_leave_a_debt_of_one_response()
+    {
+        Assert.True(Passes(Put("/a/1")) && Passes(Put("/a/2")));
+        Set("read-bytes-per-second=1000:u");
+
+        Assert.All(Enumerable.Range(0, 100), _ => Read("/a/", "/a0", mayRefuse: false));
+
+        Assert.Equal(2 * 0.936, Assert.Throws<EtcdException>(() => Read("/a/", "/a0")).RetryAfter!.Value.TotalSeconds, 0.05);
     }
 
     [Theory]
@@ -409,11 +418,11 @@ public sealed class TenantLimitsTests
         Measure();
     }
 
-    private void Read(string key, string end = "")
+    private void Read(string key, string end = "", bool mayRefuse = true)
     {
         using LazyResponse response = _machine.Running.Keyspace.BeginRange(new() { Key = Bytes(key), RangeEnd = Bytes(end) });
         response.Plan();
-        Limits.ReadLimitOf("u")!.Admit(response, mayRefuse: true);
+        Limits.ReadLimitOf("u")!.Admit(response, mayRefuse);
     }
 
     private IReadOnlyList<Concern> ConcernsAfter(int seconds)
