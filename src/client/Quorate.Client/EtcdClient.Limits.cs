@@ -66,6 +66,7 @@ public partial class EtcdClient
             }
             catch (EtcdException error) when (error.RetryAfter is { } wait)
             {
+                Options.WaitsForRate?.Invoke(error);
                 var pause = new TimeSpan(Math.Clamp(wait.Ticks, s_shortestRatePause.Ticks, s_longestRatePause.Ticks));
                 await Task.Delay(pause, Options.TimeProvider, cancellation).ConfigureAwait(false);
             }

@@ -72,6 +72,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     private readonly CredentialFlags _names = credentials ?? Own;
     private IReadOnlyList<string>? _discovered;
     private string? _password;
+    private bool _hasWarnedOfRate;
 
     /// <summary>The endpoints of --endpoints, or else those of the profile.</summary>
     public IReadOnlyList<string> Endpoints =>
@@ -131,9 +132,15 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     }
 
     /// <exception cref="CommandException">There is no endpoint, or the TLS files cannot be used.</exception>
-    public EtcdClientOptions ToOptions(IReadOnlyList<string> endpoints) => endpoints.All(string.IsNullOrWhiteSpace)
-        ? throw new CommandException(ExitCodes.BadConnection, "etcdclient: no available endpoints")
-        : ReadFiles(ToSettings(endpoints).ToOptions);
+    public EtcdClientOptions ToOptions(IReadOnlyList<string> endpoints)
+    {
+        if (endpoints.All(string.IsNullOrWhiteSpace))
+        {
+            throw new CommandException(ExitCodes.BadConnection, "etcdclient: no available endpoints");
+        }
+
+        return ReadFiles(ToSettings(endpoints).ToOptions) with { WaitsForRate = WarnOfRate };
+    }
 
     /// <summary>Returns the TLS options for some endpoints; null to connect without TLS.</summary>
     /// <exception cref="CommandException">The TLS files cannot be used.</exception>
@@ -172,6 +179,14 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         catch (IOException error)
         {
             throw CommandException.BadArguments(error.Message);
+        }
+    }
+
+    private void WarnOfRate(EtcdException refusal)
+    {
+        if (!Interlocked.Exchange(ref _hasWarnedOfRate, true))
+        {
+            Console.Error.WriteLine($"Warning: waiting for a rate limit: {refusal.Detail}");
         }
     }
 

@@ -39,10 +39,11 @@ public sealed class ReadLimitCommandTests : IAsyncLifetime
         await Eventually.HoldsAsync(async () => reading.IsCompleted || (await root.ListLimitsAsync())[0].Refusals > 0);
         await root.SetLimitAsync(Client.LimitKind.ReadBytesPerSecond, "team", 1_000_000);
 
-        (int code, string output, _) = await reading;
+        (int code, string output, string error) = await reading;
 
         Assert.Equal(0, code);
         Assert.Contains("/a/3", output);
+        Assert.Single(error.Split('\n'), each => each.StartsWith("Warning: waiting for a rate limit", StringComparison.Ordinal));
     }
 
     [Fact]

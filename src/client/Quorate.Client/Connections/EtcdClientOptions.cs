@@ -167,6 +167,9 @@ public sealed record EtcdClientOptions
     /// </summary>
     internal bool KeepsEtcdTexts { get; init; }
 
+    /// <summary>Gets each refusal by a rate limit for which a bulk job waits.</summary>
+    internal Action<EtcdException>? WaitsForRate { get; init; }
+
     /// <summary>
     /// Whether the garbage collector may free the buffers of large responses as soon as they are parsed. Quorate's own programs
     /// need that, because they plan their heaps. Otherwise the runtime's pool keeps them for a while, which allocates less.
