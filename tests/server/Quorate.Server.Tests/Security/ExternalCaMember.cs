@@ -169,6 +169,7 @@ internal sealed class ExternalCaMember : IAsyncDisposable
     public async Task<string> ScrapeAsync(ExternalIssuer.Files files, string? via = null)
     {
         using var http = new HttpClient(HandlerOf(files));
+        http.DefaultRequestHeaders.Authorization = new("Bearer", "meant-for-another-service");
         if (via is not null)
         {
             http.DefaultRequestHeaders.Add("Via", via);

@@ -27,12 +27,21 @@ internal sealed class MetricsLogin(ServiceContext services, MemberMetrics metric
             return null;
         }
 
+        // The header may be meant for something between the scraper and the member, and so must not void a certificate.
+        return await FindUserOfHeaderAsync(http, takesPasswords).ConfigureAwait(false) ?? FindUserOfCertificate(http);
+    }
+
+    /// <summary>Returns null for a reverse proxy or a browser, which presents its certificate for others.</summary>
+    private string? FindUserOfCertificate(HttpContext http) =>
+        VerifiedCaller.Of(http.Features)?.Standing is { } standing && services.Certificates.Identifies(standing)
+        && CertificateLogin.FindTraceOfRelay(http) is null ? standing.Name.Text : null;
+
+    private async Task<string?> FindUserOfHeaderAsync(HttpContext http, bool takesPasswords)
+    {
         string header = http.Request.Headers.Authorization.ToString();
         if (header.Length == 0)
         {
-            // A reverse proxy or a browser presents its certificate for others.
-            return VerifiedCaller.Of(http.Features)?.Standing is { } standing && services.Certificates.Identifies(standing)
-                && CertificateLogin.FindTraceOfRelay(http) is null ? standing.Name.Text : null;
+            return null;
         }
 
         if (ParseBasic(header) is not { } login)
