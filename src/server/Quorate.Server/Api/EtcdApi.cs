@@ -101,6 +101,9 @@ internal sealed class EtcdApi
         _context.NoteStopping();
     }
 
+    /// <inheritdoc cref="WatchService.NotifyBeforeStopAsync"/>
+    internal Task NotifyBeforeStopAsync() => _services.Watches.NotifyBeforeStopAsync();
+
     /// <summary>Records the revision at which serving begins, so that the first writes have times too.</summary>
     internal void MarkRevision() => _services.Documents.MarkRevision();
 

@@ -86,6 +86,8 @@ public sealed partial class EtcdServer : IAsyncDisposable
     /// <summary>Whether <see cref="StopAsync"/> was called.</summary>
     internal bool IsStopping => Volatile.Read(ref _isStopped) != 0;
 
+    internal EtcdApi Api => _api;
+
     /// <summary>The error that ended the member; null if it did not fail.</summary>
     internal Exception? Failure => _member.Failure;
 
@@ -157,6 +159,7 @@ public sealed partial class EtcdServer : IAsyncDisposable
             // Transfer leadership first, while everything still works, so that the other members do not have to wait for an
             // election.
             await _member.HandOverAsync().ConfigureAwait(false);
+            await _api.NotifyBeforeStopAsync().ConfigureAwait(false);
         }
 
         await _clientPorts.CloseAsync().ConfigureAwait(false);

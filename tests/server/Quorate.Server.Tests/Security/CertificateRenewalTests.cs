@@ -53,6 +53,19 @@ public sealed class CertificateRenewalTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_watch_with_notifications_learns_the_latest_revision_when_a_stop_begins()
+    {
+        await _member.StartAsync();
+        IAsyncStreamReader<WatchResponse> watch = await WatchAsync(_member.Root, "idle", notifies: true);
+        await PutAsync(_member.Root, "other");
+
+        await _member.Server.NotifyBeforeStopAsync();
+
+        Assert.True(await watch.MoveNext());
+        Assert.Equal((0, 2), (watch.Current.Events.Count, watch.Current.Header.Revision));
+    }
+
+    [Fact]
     public async Task A_snapshot_finishes_after_the_expiry_but_the_other_calls_of_its_connection_do_not()
     {
         const int Values = 24;

@@ -27,6 +27,8 @@ internal sealed class RunningServer : IAsyncDisposable
 
     public Member Member => _server.Member;
 
+    public Task NotifyBeforeStopAsync() => _server.Api.NotifyBeforeStopAsync();
+
     public Place At { get; }
 
     public RecordedLog Log { get; }

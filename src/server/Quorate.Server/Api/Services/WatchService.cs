@@ -22,8 +22,12 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
     /// </summary>
     private const int RequestCost = 4;
 
+    private static readonly TimeSpan s_timeToSend = TimeSpan.FromMilliseconds(100);
+
+    private readonly CancellationTokenSource _stopNotice = new();
     private readonly WatchPermissions _permissions = new(services.Member.Auth, services.Accounts.Supervisor);
     private readonly UnknownTokenGrace _grace = new(services.Member.Options.Time);
+    private volatile bool _hasHadNotifications;
 
     public override Task Watch(IAsyncStreamReader<WatchRequest> requestStream,
         IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context) =>
@@ -34,11 +38,26 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         IServerStreamWriter<LazyWatchResponse> responseStream, ServerCallContext context) =>
         RunAsync(requestStream, responseStream, context);
 
+    /// <summary>
+    /// Sends a progress notification to the watches that take them, and gives it a moment to leave. An idle watch then resumes
+    /// elsewhere at a recent revision, even just after a compaction.
+    /// </summary>
+    public async Task NotifyBeforeStopAsync()
+    {
+        if (_hasHadNotifications)
+        {
+            await _stopNotice.CancelAsync().ConfigureAwait(false);
+            await Task.Delay(s_timeToSend).ConfigureAwait(false);
+        }
+    }
+
     private async Task RunAsync(IAsyncStreamReader<WatchRequest> requestStream, object writer, ServerCallContext context)
     {
         using var ended = CancellationTokenSource.CreateLinkedTokenSource(context.CancellationToken);
         using WatchStream stream = services.Member.Watches.Open(services.AccountOf(context));
         (context as ClientCall)?.Progressed += stream.Queue.Touch;
+        using CancellationTokenRegistration notice =
+            _stopNotice.Token.UnsafeRegister(_ => stream.NotifyProgress(includesActive: true), null);
         stream.Footprint = (context as ClientCall)?.Caller.Footprint;
         _permissions.Add(stream, services.Certificates.UserOf(context));
         services.Calls.Load.Track(stream, () => ServiceContext.OriginOf(context));
@@ -102,6 +121,11 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
             {
                 case WatchRequest.RequestUnionOneofCase.CreateRequest:
                     resumption.NoteRequest(request.CreateRequest.StartRevision);
+                    if (request.CreateRequest.ProgressNotify)
+                    {
+                        _hasHadNotifications = true;
+                    }
+
                     await CreateAsync(request.CreateRequest, stream, spans, context).ConfigureAwait(false);
                     break;
                 case WatchRequest.RequestUnionOneofCase.CancelRequest:
