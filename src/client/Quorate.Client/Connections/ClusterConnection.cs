@@ -401,7 +401,7 @@ internal class ClusterConnection : IAsyncDisposable
                 cancellation.ThrowIfCancellationRequested();
             }
             catch (RpcException error) when (needsToken && staleTokens < MostTokensFor(error)
-                && TryReauthenticate(error.Status.Detail, token))
+                && TryReauthenticate(error.Status.Detail, token) && !deadline.HasPassed)
             {
                 staleTokens++;
             }
