@@ -127,7 +127,7 @@ async Task<double> RecoverAsync(IClientUnderTest client)
             await starting;
             return Math.Max(0, Stopwatch.GetElapsedTime(returned, put).TotalMilliseconds);
         }
-        catch (Exception)
+        catch (Exception) when (!starting.IsFaulted)
         {
             await Task.Delay(1);
         }
