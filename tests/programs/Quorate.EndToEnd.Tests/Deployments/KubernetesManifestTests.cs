@@ -170,6 +170,7 @@ public sealed class KubernetesManifestTests : IDisposable
         // A mistake is made after the backup has stopped. The restore reverts it on all members.
         Directory.CreateDirectory($"{_folder}/key");
         await File.WriteAllTextAsync($"{_folder}/key/key", string.Concat(Enumerable.Repeat("0123456789abcdef", 4)));
+        await ExecAsync(DeployFolder.Etcdctl("kubectl", "role add quorate-backup"));
         await ExecAsync(DeployFolder.Etcdctl("kubectl", "user add backup"));
         await ExecAsync(DeployFolder.Etcdctl("kubectl", "user grant-role backup"));
         Directory.CreateDirectory($"{_folder}/profile");
