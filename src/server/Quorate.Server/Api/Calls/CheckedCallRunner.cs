@@ -142,12 +142,12 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
     }
 
     private bool IsRefusedAsExternal(ServerCallContext call) =>
-        _method.Right != RpcRight.Anyone && services.ExternalCallers.Refuses(call);
+        _method.Right != RpcRight.Anyone && services.Identity.ExternalCallers.Refuses(call);
 
     /// <summary>Authentication may just have been enabled through another member.</summary>
     private async Task CatchUpAndCheckAsync(ServerCallContext call)
     {
-        await services.ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
+        await services.Reads.BarrierAsync(call.CancellationToken).ConfigureAwait(false);
         CheckMember(call);
     }
 
@@ -173,7 +173,7 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
         await CheckMemberAsync(request, call).ConfigureAwait(false);
         if (_method.CatchesUp)
         {
-            await services.ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
+            await services.Reads.BarrierAsync(call.CancellationToken).ConfigureAwait(false);
         }
 
         await CheckCallerAsync(call).ConfigureAwait(false);
@@ -190,7 +190,7 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
             return;
         }
 
-        AuthInfo? caller = await services.CallerAsync(call).ConfigureAwait(false);
+        AuthInfo? caller = await services.Identity.IdentifyAsync(call).ConfigureAwait(false);
         switch (_method.Right)
         {
             case RpcRight.Login:

@@ -45,9 +45,9 @@ internal sealed class LongLivedCallCanceller : IDisposable
         // Only streams whose clients require a leader end when the leader is lost. As in etcd, a call that waits for a lock keeps
         // its place in the queue.
         _leader = method.IsLongLivedStream && CallMetadata.WantsLeader(call) ? services.LeaderLoss.Subscribe() : default;
-        if (method.Right != RpcRight.Anyone && services.ExternalCallers.Concerns(call))
+        if (method.Right != RpcRight.Anyone && services.Identity.ExternalCallers.Concerns(call))
         {
-            _authDisabled = services.ExternalCallers.Disabled;
+            _authDisabled = services.Identity.ExternalCallers.Disabled;
         }
 
         _ended = CancellationTokenSource.CreateLinkedTokenSource(

@@ -86,7 +86,7 @@ internal sealed class ConsoleEndpoints
     /// Whether the request's client certificate identifies a user. The routes for load and revisions then need no token.
     /// </summary>
     private bool IsCertified(HttpContext context) =>
-        _services.Certificates.ClaimOf(context) is { } claim && !_services.Certificates.LacksUser(claim);
+        _services.Identity.Certificates.ClaimOf(context) is { } claim && !_services.Identity.Certificates.LacksUser(claim);
 
     /// <summary>
     /// Returns the user whose token is in the Authorization header; null if there is no valid token, or authentication is off.

@@ -33,7 +33,7 @@ internal sealed class MetricsLogin(ServiceContext services, MemberMetrics metric
 
     /// <summary>Returns null for a reverse proxy or a browser, which presents its certificate for others.</summary>
     private string? FindUserOfCertificate(HttpContext http) =>
-        VerifiedCaller.Of(http.Features)?.Standing is { } standing && services.Certificates.Identifies(standing)
+        VerifiedCaller.Of(http.Features)?.Standing is { } standing && services.Identity.Certificates.Identifies(standing)
         && CertificateLogin.FindTraceOfRelay(http) is null ? standing.Name.Text : null;
 
     private async Task<string?> FindUserOfHeaderAsync(HttpContext http, bool takesPasswords)

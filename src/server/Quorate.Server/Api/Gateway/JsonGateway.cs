@@ -165,7 +165,7 @@ internal sealed class JsonGateway
                 writer.WriteString("error", status.Detail);
                 writer.WriteNumber("code", (int)status.StatusCode);
                 writer.WriteString("message", status.Detail);
-                if ((_oldClients.ExplainRefusal(http, status) ?? _context.CertificateAdvice.Explain(http, status))
+                if ((_oldClients.ExplainRefusal(http, status) ?? _context.Identity.CertificateAdvice.Explain(http, status))
                     is { } remedy)
                 {
                     writer.WriteString("remedy", remedy);

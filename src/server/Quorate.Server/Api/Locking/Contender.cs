@@ -97,13 +97,13 @@ internal sealed class Contender
         catch (EtcdException refusal) when (refusal.Kind is EtcdErrorKind.PermissionDenied or EtcdErrorKind.UserNameEmpty)
         {
             // This member may not yet have applied a change that allows the call, so catch up and check again.
-            await _services.ReadBarrierAsync(_call.CancellationToken).ConfigureAwait(false);
+            await _services.Reads.BarrierAsync(_call.CancellationToken).ConfigureAwait(false);
             return await CheckAsync().ConfigureAwait(false);
         }
 
         async ValueTask<AuthInfo?> CheckAsync()
         {
-            AuthInfo? caller = await _services.CallerAsync(_call).ConfigureAwait(false);
+            AuthInfo? caller = await _services.Identity.IdentifyAsync(_call).ConfigureAwait(false);
             Member.Auth.CheckWrite(caller, Key, ByteString.Empty);
             Member.Auth.CheckGrantedRead(caller, _queue.Prefix, _queue.End);
             return caller;
@@ -115,7 +115,7 @@ internal sealed class Contender
         if (_grantsLease)
         {
             var grant = new InternalRaftRequest { LeaseGrant = new LeaseGrantRequest { TTL = SessionTtl, ID = Lease } };
-            await _services.ProposeAsync<LeaseGrantResponse>(grant, caller, _call).ConfigureAwait(false);
+            await _services.Proposals.ProposeAsync<LeaseGrantResponse>(grant, caller, _call).ConfigureAwait(false);
             _hasGrantedLease = true;
         }
     }
@@ -140,7 +140,7 @@ internal sealed class Contender
             var txn = new TxnRequest { Success = { PutAndRead(put) } };
             txn.Compare.Add(attempt < MaxAttempts ? [UnwrittenSince(known)] : []);
             _call.CancellationToken.ThrowIfCancellationRequested();
-            if (await _services.ProposeAsync<TxnResponse>(new() { Txn = txn }, caller, _call).ConfigureAwait(false)
+            if (await _services.Proposals.ProposeAsync<TxnResponse>(new() { Txn = txn }, caller, _call).ConfigureAwait(false)
                 is { Succeeded: true } written)
             {
                 return EntryOf(written);
@@ -222,7 +222,7 @@ internal sealed class Contender
         (KeyValue? own, _) = await _queue.ReadKeyAsync(Key).ConfigureAwait(false);
         if (own?.ModRevision == entry.Revision)
         {
-            await _services.ReadBarrierAsync(_call.CancellationToken).ConfigureAwait(false);
+            await _services.Reads.BarrierAsync(_call.CancellationToken).ConfigureAwait(false);
             return;
         }
 

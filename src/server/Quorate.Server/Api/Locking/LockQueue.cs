@@ -113,7 +113,7 @@ internal sealed class LockQueue(ServiceContext services, ByteString name, Server
         try
         {
             using LazyResponse planned =
-                await services.PlanAsync(services.Member.Keyspace.BeginRange(request), call).ConfigureAwait(false);
+                await services.Reads.PlanAsync(services.Member.Keyspace.BeginRange(request), call).ConfigureAwait(false);
             var response = (RangeResponse)planned.ToMessage();
             return (response.Kvs.FirstOrDefault(), request.Revision == Current ? response.Header.Revision : request.Revision);
         }

@@ -43,7 +43,7 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
     {
         for (int login = 0; login < MaxLogins; login++)
         {
-            await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
+            await services.Reads.BarrierAsync(context.CancellationToken).ConfigureAwait(false);
             ulong revision = await services.Member.Auth
                 .CheckPasswordAsync(request.Name, request.Password, context.CancellationToken).ConfigureAwait(false);
             (context as ClientCall)?.Caller = ServiceContext.OriginOf(context).As(request.Name);
@@ -196,8 +196,8 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
     private async Task<T> ReadAsync<T>(InternalRaftRequest request, ServerCallContext context, Func<AuthStore, T> read,
         Action<T, ResponseHeader> setHeader)
     {
-        await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
-        services.Member.Auth.CheckRead(await services.CallerAsync(context).ConfigureAwait(false), request);
+        await services.Reads.BarrierAsync(context.CancellationToken).ConfigureAwait(false);
+        services.Member.Auth.CheckRead(await services.Identity.IdentifyAsync(context).ConfigureAwait(false), request);
         T response = read(services.Member.Auth);
         setHeader(response, services.Header());
         return response;
@@ -208,7 +208,7 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
         where T : class, IMessage
     {
         AuthInfo? caller = await CheckAsync(request, context).ConfigureAwait(false);
-        T response = await services.ProposeAsync<T>(request, caller, context).ConfigureAwait(false);
+        T response = await services.Proposals.ProposeAsync<T>(request, caller, context).ConfigureAwait(false);
         services.Fill(headerOf(response));
         return response;
     }
@@ -220,7 +220,7 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
     /// </summary>
     private async Task<AuthInfo?> CheckAsync(InternalRaftRequest request, ServerCallContext context)
     {
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
         if (request.AuthStatus is not null)
         {
             return caller;
@@ -233,8 +233,8 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
         catch (EtcdException)
         {
             // This member's state may be outdated: the permission may just have been granted.
-            await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
-            caller = await services.CallerAsync(context).ConfigureAwait(false);
+            await services.Reads.BarrierAsync(context.CancellationToken).ConfigureAwait(false);
+            caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
             services.Member.Auth.CheckCall(caller, request);
         }
 
@@ -251,7 +251,7 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
         {
             // Only a caller who may change the password may learn about the user, who may also just have been added again.
             await CheckAsync(new InternalRaftRequest { AuthUserChangePassword = request }, context).ConfigureAwait(false);
-            await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
+            await services.Reads.BarrierAsync(context.CancellationToken).ConfigureAwait(false);
         }
 
         if (TakesNone())

@@ -65,7 +65,7 @@ internal sealed class CallReportService(ServiceContext services) : Protocol.Obse
     public override async Task<LockListResponse> LockList(LockListRequest request, ServerCallContext context)
     {
         // The keys of an election have values, so an observer too gets only those that it may read.
-        string? user = (await services.CallerAsync(context).ConfigureAwait(false))?.Username;
+        string? user = (await services.Identity.IdentifyAsync(context).ConfigureAwait(false))?.Username;
         if (context is ClientCall call)
         {
             long bytes = LockAndElectionFinder.MaxResponseBytes
@@ -94,7 +94,7 @@ internal sealed class CallReportService(ServiceContext services) : Protocol.Obse
     private async Task<string?> ReaderAsync(ServerCallContext context)
     {
         AuthStore auth = services.Member.Auth;
-        AuthInfo? caller = auth.IsEnabled ? await services.CallerAsync(context).ConfigureAwait(false) : null;
+        AuthInfo? caller = auth.IsEnabled ? await services.Identity.IdentifyAsync(context).ConfigureAwait(false) : null;
         return auth.View.MayObserve(caller) ? null : caller?.Username ?? throw EtcdErrors.UserNameEmpty;
     }
 }

@@ -58,7 +58,7 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
     {
         if (request.Linearizable)
         {
-            await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
+            await services.Reads.BarrierAsync(context.CancellationToken).ConfigureAwait(false);
         }
 
         var response = new MemberListResponse { Header = services.Header(0) };
@@ -69,7 +69,7 @@ internal sealed class ClusterService(ServiceContext services) : Cluster.ClusterB
     public override async Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, ServerCallContext context)
     {
         string? token = CallMetadata.TokenOf(context);
-        AuthInfo? certified = token is null ? await services.CallerAsync(context).ConfigureAwait(false) : null;
+        AuthInfo? certified = token is null ? await services.Identity.IdentifyAsync(context).ConfigureAwait(false) : null;
         await services.Member.PromoteMemberAsync(request.ID, new(token, certified?.Username), context.CancellationToken)
             .ConfigureAwait(false);
         var response = new MemberPromoteResponse { Header = services.Header(0) };

@@ -36,7 +36,7 @@ internal sealed class DocumentService(ServiceContext services) : Documents.Docum
             return new() { Status = isStalled ? StatusCodes.Status503ServiceUnavailable : StatusCodes.Status200OK };
         }
 
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
         services.Member.Auth.CheckUser(caller);
         await services.AccountOf(context).StartJob().TurnAsync();
         return request.Path switch

@@ -26,16 +26,16 @@ internal sealed class ElectionObserver(ServiceContext services, WatchPermissions
 
     public async Task RunAsync()
     {
-        _caller = await services.CallerAsync(call).ConfigureAwait(false);
+        _caller = await services.Identity.IdentifyAsync(call).ConfigureAwait(false);
         AuthView view = services.Member.Auth.View;
         services.Member.Auth.CheckRange(_caller, queue.Prefix, queue.End);
-        await services.ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
+        await services.Reads.BarrierAsync(call.CancellationToken).ConfigureAwait(false);
         while (true)
         {
             (KeyValue? leader, long revision) = await queue.ReadHolderAsync(LockQueue.Current).ConfigureAwait(false);
             using WatchStream stream =
                 queue.Watch(revision, _caller?.Username, [new() { Key = queue.Prefix, RangeEnd = queue.End }]);
-            permissions.Add(stream, services.Certificates.UserOf(call), checksRanges: false);
+            permissions.Add(stream, services.Identity.Certificates.UserOf(call), checksRanges: false);
             try
             {
                 permissions.SetCaller(stream, _caller?.Username, view);

@@ -27,7 +27,7 @@ internal sealed class ElectionService(ServiceContext services, ContenderTable co
     public override async Task<ProclaimResponse> Proclaim(ProclaimRequest request, ServerCallContext context)
     {
         LeaderKey leader = request.Leader ?? throw NoLeaderField();
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
         var put = new PutRequest { Key = leader.Key, Value = request.Value, Lease = leader.Lease };
         RequestValidation.Check(put);
         TxnResponse response = await IfLeaderAsync(leader, new() { RequestPut = put }, caller, context).ConfigureAwait(false);
@@ -38,10 +38,10 @@ internal sealed class ElectionService(ServiceContext services, ContenderTable co
 
     public override async Task<LeaderResponse> Leader(LeaderRequest request, ServerCallContext context)
     {
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
         var queue = new LockQueue(services, request.Name, context);
         services.Member.Auth.CheckRange(caller, queue.Prefix, queue.End);
-        await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
+        await services.Reads.BarrierAsync(context.CancellationToken).ConfigureAwait(false);
         (KeyValue? leader, long revision) = await queue.ReadHolderAsync(LockQueue.Current).ConfigureAwait(false);
         return new LeaderResponse
         {
@@ -60,7 +60,7 @@ internal sealed class ElectionService(ServiceContext services, ContenderTable co
     public override async Task<ResignResponse> Resign(ResignRequest request, ServerCallContext context)
     {
         LeaderKey leader = request.Leader ?? throw NoLeaderField();
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
         var delete = new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = leader.Key } };
         RequestValidation.Check(delete.RequestDeleteRange);
         TxnResponse response = await IfLeaderAsync(leader, delete, caller, context).ConfigureAwait(false);
@@ -75,7 +75,7 @@ internal sealed class ElectionService(ServiceContext services, ContenderTable co
     {
         var exists = new Compare { Key = leader.Key, Target = Compare.Types.CompareTarget.Create, CreateRevision = leader.Rev };
         var txn = new TxnRequest { Compare = { exists }, Success = { operation } };
-        return services.ProposeAsync<TxnResponse>(new InternalRaftRequest { Txn = txn }, caller, call);
+        return services.Proposals.ProposeAsync<TxnResponse>(new InternalRaftRequest { Txn = txn }, caller, call);
     }
 
     private static RpcException NoLeaderField() => new(new Status(StatusCode.Unknown, "\"leader\" field must be provided"));

@@ -66,7 +66,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     public ValueTask<object> FinishAsync(in PendingKvRequest pending) => pending.Request switch
     {
         InternalRaftRequest proposal when pending.Consensus.IsCompletedSuccessfully => RespondAsync(proposal,
-            services.EndProposal(proposal, pending.Start, pending.Consensus.Result, pending.Context), pending.Context),
+            services.Proposals.EndProposal(proposal, pending.Start, pending.Consensus.Result, pending.Context), pending.Context),
         InternalRaftRequest proposal => FinishFailedWriteAsync(proposal, pending),
         RangeRequest range => ReadAsync(range, pending),
         TxnRequest txn => ReadTxnAsync(txn, pending),
@@ -75,17 +75,17 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
 
     public override async Task<CompactionResponse> Compact(CompactionRequest request, ServerCallContext context)
     {
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
         var proposal = new InternalRaftRequest { Compaction = request };
         CompactionResponse response =
-            await services.ProposeAsync<CompactionResponse>(proposal, caller, context).ConfigureAwait(false);
+            await services.Proposals.ProposeAsync<CompactionResponse>(proposal, caller, context).ConfigureAwait(false);
         services.Fill(response.Header);
         return response;
     }
 
     private new PendingKvRequest Put(PutRequest request, ServerCallContext context)
     {
-        services.CheckQuota(Quota.CostOf(request));
+        services.Proposals.CheckQuota(Quota.CostOf(request));
         RequestValidation.Check(request);
         return Propose(new InternalRaftRequest { Put = request, AcceptsLazyResponse = true }, context);
     }
@@ -98,7 +98,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
 
     private new PendingKvRequest Txn(TxnRequest request, ServerCallContext context)
     {
-        services.CheckQuota(Quota.CostOf(request));
+        services.Proposals.CheckQuota(Quota.CostOf(request));
         RequestValidation.Check(request, services.Options.MaxTxnOperations);
         return RequestValidation.IsReadOnly(request)
             ? AskReadIndex(request, RequestValidation.IsSerializable(request), context)
@@ -112,25 +112,27 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     }
 
     private PendingKvRequest AskReadIndex(object request, bool isSerializable, ServerCallContext context) =>
-        new(this, request, context, Stopwatch.GetTimestamp(), isSerializable ? default : services.BeginReadBarrier(context));
+        new(this, request, context, Stopwatch.GetTimestamp(),
+            isSerializable ? default : services.Reads.BeginReadBarrier(context));
 
     private PendingKvRequest Propose(InternalRaftRequest proposal, ServerCallContext context)
     {
-        ValueTask<AuthInfo?> identifying = services.CallerAsync(context);
+        ValueTask<AuthInfo?> identifying = services.Identity.IdentifyAsync(context);
         if (!identifying.IsCompleted)
         {
             return new(this, WriteAsync(proposal, identifying, context), context, Start: 0, Consensus: default);
         }
 
         AuthInfo? caller = identifying.Result;
-        return new(this, proposal, context, Stopwatch.GetTimestamp(), services.BeginProposal(proposal, caller, context), caller);
+        return new(this, proposal, context, Stopwatch.GetTimestamp(),
+            services.Proposals.BeginProposal(proposal, caller, context), caller);
     }
 
     private async Task<object> WriteAsync(InternalRaftRequest proposal, ValueTask<AuthInfo?> identifying,
         ServerCallContext context)
     {
         AuthInfo? caller = await identifying.ConfigureAwait(false);
-        object response = await services.ProposeAsync<object>(proposal, caller, context).ConfigureAwait(false);
+        object response = await services.Proposals.ProposeAsync<object>(proposal, caller, context).ConfigureAwait(false);
         return await RespondAsync(proposal, response, context).ConfigureAwait(false);
     }
 
@@ -144,7 +146,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         {
             AuthInfo? caller = await ReaderAsync(request.Serializable, pending).ConfigureAwait(false);
             services.Member.Auth.CheckRange(caller, request.Key, request.RangeEnd);
-            services.ExternalCallers.ThrowIfRefused(pending.Context);
+            services.Identity.ExternalCallers.ThrowIfRefused(pending.Context);
             readStart = Stopwatch.GetTimestamp();
             LazyResponse response = await PlanReadAsync(caller, request, pending.Context).ConfigureAwait(false);
             Observe(request, response, readStart);
@@ -169,16 +171,16 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     /// </summary>
     private ValueTask<AuthInfo?> ReaderAsync(bool isSerializable, in PendingKvRequest pending)
     {
-        services.EndReadBarrier(pending.Consensus);
+        services.Reads.EndReadBarrier(pending.Consensus);
 
         // While authentication is off, a serializable read ignores the token. A token that is left over, for example from before
-        // a restore, could make CallerAsync wait for a read barrier, but a serializable read must work without a quorum.
-        return isSerializable && !services.Member.Auth.IsEnabled ? default : services.CallerAsync(pending.Context);
+        // a restore, could make IdentifyAsync wait for a read barrier, but a serializable read must work without a quorum.
+        return isSerializable && !services.Member.Auth.IsEnabled ? default : services.Identity.IdentifyAsync(pending.Context);
     }
 
     private async ValueTask<object> FinishFailedWriteAsync(InternalRaftRequest proposal, PendingKvRequest pending)
     {
-        object response = await services
+        object response = await services.Proposals
             .FinishProposalAsync(proposal, pending.Caller, pending.Start, pending.Consensus, pending.Context)
             .ConfigureAwait(false);
         return await RespondAsync(proposal, response, pending.Context).ConfigureAwait(false);
@@ -205,7 +207,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
             return await PlanWithinAsync(limit, response, context).ConfigureAwait(false);
         }
 
-        await services.PlanAsync(response, context).ConfigureAwait(false);
+        await services.Reads.PlanAsync(response, context).ConfigureAwait(false);
         limit?.Admit(response, mayRefuse: false);
         return response;
     }
@@ -213,13 +215,13 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     private ValueTask<LazyResponse> PlanReadAsync(AuthInfo? caller, object request, ServerCallContext context) =>
         services.Limits.ReadLimitOf(caller?.Username) is { } limit
             ? PlanWithinAsync(limit, BeginRead(caller, request), context)
-            : services.PlanAsync(BeginRead(caller, request), context);
+            : services.Reads.PlanAsync(BeginRead(caller, request), context);
 
     private async ValueTask<LazyResponse> PlanWithinAsync(ReadRateLimit limit, LazyResponse response, ServerCallContext context)
     {
         try
         {
-            return await services.PlanAsync(response, context, limit).ConfigureAwait(false);
+            return await services.Reads.PlanAsync(response, context, limit).ConfigureAwait(false);
         }
         catch (EtcdException error) when (error.Kind == EtcdErrorKind.LimitExceeded)
         {
@@ -236,7 +238,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         {
             AuthInfo? caller = await ReaderAsync(RequestValidation.IsSerializable(request), pending).ConfigureAwait(false);
             services.Member.Auth.CheckReadOnlyTxn(caller, request);
-            services.ExternalCallers.ThrowIfRefused(pending.Context);
+            services.Identity.ExternalCallers.ThrowIfRefused(pending.Context);
             readStart = Stopwatch.GetTimestamp();
             response = await PlanReadAsync(caller, request, pending.Context).ConfigureAwait(false);
         }

@@ -24,15 +24,15 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
 
     public override async Task<LeaseGrantResponse> LeaseGrant(LeaseGrantRequest request, ServerCallContext context)
     {
-        services.CheckQuota(GrantCost);
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        services.Proposals.CheckQuota(GrantCost);
+        AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
         request = request.Clone();
         while (request.ID == 0)
         {
             request.ID = (long)(services.Member.NextRequestId() & long.MaxValue);
         }
 
-        LeaseGrantResponse response = await services
+        LeaseGrantResponse response = await services.Proposals
             .ProposeAsync<LeaseGrantResponse>(new InternalRaftRequest { LeaseGrant = request }, caller, context)
             .ConfigureAwait(false);
         services.Fill(response.Header);
@@ -41,7 +41,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
 
     public override async Task<LeaseRevokeResponse> LeaseRevoke(LeaseRevokeRequest request, ServerCallContext context)
     {
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
         if (caller is not null && services.Member.Auth.View.HasRootRole(caller.Username))
         {
             // etcd before 3.4.27 and 3.5.10 refuses an outdated auth revision even from root, but later versions do not. Put the
@@ -51,7 +51,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
 
         var proposal = new InternalRaftRequest { LeaseRevoke = request };
         LeaseRevokeResponse response =
-            await services.ProposeAsync<LeaseRevokeResponse>(proposal, caller, context).ConfigureAwait(false);
+            await services.Proposals.ProposeAsync<LeaseRevokeResponse>(proposal, caller, context).ConfigureAwait(false);
         services.Fill(response.Header);
         return response;
     }
@@ -67,7 +67,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
 
     public override async Task<LeaseTimeToLiveResponse> LeaseTimeToLive(LeaseTimeToLiveRequest request, ServerCallContext context)
     {
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
         if (request.Keys)
         {
             await AdmitKeysAsync(context, request.ID).ConfigureAwait(false);
@@ -88,7 +88,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     /// <summary>Handles the method LeaseLeases.</summary>
     public async Task<LeaseList> ListAsync(LeaseLeasesRequest _, ServerCallContext context)
     {
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
         await AdmitAsync(context, ListedLeaseSize * services.Member.Leases.Count).ConfigureAwait(false);
         ResponseHeader header = services.Header();
         Job job = services.AccountOf(context).StartJob();
@@ -185,7 +185,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
 
         if (services.Member.Auth.IsEnabled)
         {
-            AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+            AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
             services.Member.Auth.CheckCaller(caller);
             await CheckKeysAsync(context, caller, requests.Current.ID).ConfigureAwait(false);
         }

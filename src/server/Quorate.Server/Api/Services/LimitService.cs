@@ -19,7 +19,7 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
 
     public override async Task<LimitResponse> LimitSet(LimitRequest request, ServerCallContext context)
     {
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
         List<StoredLimit> wanted = Parse(request, needsMax: true);
         CheckNew(wanted);
         foreach (StoredLimit limit in wanted)
@@ -44,7 +44,7 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
 
     public override async Task<LimitResponse> LimitDelete(LimitRequest request, ServerCallContext context)
     {
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
         List<StoredLimit> unwanted = Parse(request, needsMax: false);
         LimitResponse response = await DescribeAsync(unwanted, caller).ConfigureAwait(false);
         foreach (StoredLimit limit in unwanted)
@@ -57,7 +57,7 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
 
     public override async Task<LimitResponse> LimitList(LimitRequest request, ServerCallContext context)
     {
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
         return await DescribeAsync(request.Limits.Count == 0 ? null : Parse(request, needsMax: false), caller)
             .ConfigureAwait(false);
     }
@@ -146,7 +146,7 @@ internal sealed class LimitService(ServiceContext services) : Limits.LimitsBase
     {
         try
         {
-            await services.ProposeAsync<IMessage>(request, caller, context).ConfigureAwait(false);
+            await services.Proposals.ProposeAsync<IMessage>(request, caller, context).ConfigureAwait(false);
         }
         catch (EtcdException error) when (error.Kind is EtcdErrorKind.RoleExists or EtcdErrorKind.RoleNotFound)
         {

@@ -19,12 +19,12 @@ internal sealed class LockService(ServiceContext services, ContenderTable conten
 
     public override async Task<UnlockResponse> Unlock(UnlockRequest request, ServerCallContext context)
     {
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
         var delete = new DeleteRangeRequest { Key = request.Key };
         RequestValidation.Check(delete);
         var proposal = new InternalRaftRequest { DeleteRange = delete };
         DeleteRangeResponse response =
-            await services.ProposeAsync<DeleteRangeResponse>(proposal, caller, context).ConfigureAwait(false);
+            await services.Proposals.ProposeAsync<DeleteRangeResponse>(proposal, caller, context).ConfigureAwait(false);
         return new UnlockResponse { Header = services.Fill(response.Header) };
     }
 }

@@ -39,12 +39,12 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         if (request.Action != AlarmRequest.Types.AlarmAction.Get && services.Member.Auth.IsEnabled)
         {
             // Raising an alarm stops the writes of the whole cluster, so it is left to root.
-            AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+            AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
             services.Member.Auth.CheckAdmin(caller,
                 request.Action == AlarmRequest.Types.AlarmAction.Deactivate ? [ReservedRoles.Maintainer] : []);
         }
 
-        AlarmResponse response = await services
+        AlarmResponse response = await services.Proposals
             .ProposeAsync<AlarmResponse>(new InternalRaftRequest { Alarm = request }, null, context)
             .ConfigureAwait(false);
         services.Fill(response.Header);
@@ -244,7 +244,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
                     .ConfigureAwait(false);
                 break;
             case DowngradeRequest.Types.DowngradeAction.Cancel:
-                await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
+                await services.Reads.BarrierAsync(context.CancellationToken).ConfigureAwait(false);
                 if (services.Member.Cluster.DowngradeTarget is not null)
                 {
                     await SetDowngradeAsync(new(), context).ConfigureAwait(false);
@@ -274,7 +274,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
             throw EtcdErrors.WrongDowngradeTargetVersionFormat;
         }
 
-        await services.ReadBarrierAsync(context.CancellationToken).ConfigureAwait(false);
+        await services.Reads.BarrierAsync(context.CancellationToken).ConfigureAwait(false);
         Version current = services.Member.Cluster.Version!;
         if (target != new Version(current.Major, Math.Max(current.Minor - 1, 0)))
         {
@@ -285,7 +285,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
     }
 
     private async Task SetDowngradeAsync(Protocol.Membership.DowngradeInfoSetRequest request, ServerCallContext context) =>
-        await services.ProposeAsync<object>(new InternalRaftRequest { DowngradeInfoSet = request }, null, context)
+        await services.Proposals.ProposeAsync<object>(new InternalRaftRequest { DowngradeInfoSet = request }, null, context)
             .ConfigureAwait(false);
 
     private async Task<uint> WholeHashAsync(ReadTransactionHold copy, ServerCallContext context)

@@ -20,7 +20,8 @@ internal sealed class PeerContactService(ServiceContext services) : Contacts.Con
     public override async Task<ContactListResponse> ContactList(ContactListRequest request, ServerCallContext context)
     {
         // Without authentication, a stale token must not make the status wait for a quorum.
-        AuthInfo? caller = services.Member.Auth.IsEnabled ? await services.CallerAsync(context).ConfigureAwait(false) : null;
+        AuthInfo? caller =
+            services.Member.Auth.IsEnabled ? await services.Identity.IdentifyAsync(context).ConfigureAwait(false) : null;
         ContactListResponse response = services.Member.Report;
         response.Header = services.Header(0);
         response.QuorateVersion = QuorateBuildInfo.Current.Version;

@@ -29,12 +29,13 @@ internal sealed class SpaceUsageService(ServiceContext services) : Space.SpaceBa
         Member member = services.Member;
         SpaceTally.Check(request);
         KeyRange whole = SpaceUsageScan.RangeOf(request);
-        List<KeyRange> parts = member.Auth.VisibleParts(await services.CallerAsync(context).ConfigureAwait(false), whole);
+        List<KeyRange> parts =
+            member.Auth.VisibleParts(await services.Identity.IdentifyAsync(context).ConfigureAwait(false), whole);
         SpaceResponse response = await ScanAsync(request, parts, context).ConfigureAwait(false);
 
         // Check the permissions again, because the scan may have seen keys that were written after the caller lost the permission
         // to see them.
-        AuthInfo? caller = await services.CallerAsync(context).ConfigureAwait(false);
+        AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
         parts.ForEach(part => member.Auth.CheckVisible(caller, part));
 
         services.Fill(response.Header);

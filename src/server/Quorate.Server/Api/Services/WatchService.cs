@@ -59,7 +59,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         using CancellationTokenRegistration notice =
             _stopNotice.Token.UnsafeRegister(_ => stream.NotifyProgress(includesActive: true), null);
         stream.Footprint = (context as ClientCall)?.Caller.Footprint;
-        _permissions.Add(stream, services.Certificates.UserOf(context));
+        _permissions.Add(stream, services.Identity.Certificates.UserOf(context));
         services.Calls.Load.Track(stream, () => ServiceContext.OriginOf(context));
 
         // The trace spans of this stream's watches, by watch ID. Each lasts until its watch is cancelled or the stream ends.
@@ -175,15 +175,15 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
             AuthInfo? caller = null;
             if (view.IsEnabled)
             {
-                caller = await services.CallerAsync(context).ConfigureAwait(false);
+                caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
                 _permissions.SetCaller(stream, caller?.Username);
                 ByteString key = request.Key.IsEmpty ? ByteString.CopyFrom(0) : request.Key;
                 services.Member.Auth.CheckRange(caller, key, request.RangeEnd);
-                services.ExternalCallers.ThrowIfRefused(context);
+                services.Identity.ExternalCallers.ThrowIfRefused(context);
             }
             else
             {
-                services.ExternalCallers.ThrowIfConcerned(context);
+                services.Identity.ExternalCallers.ThrowIfConcerned(context);
             }
 
             long? created = services.Limits.CreateWatch(stream, request, caller?.Username);
@@ -197,7 +197,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         catch (EtcdException error)
         {
             services.Calls.KeepRefusal(ServiceContext.OriginOf(context), request, error);
-            services.CertificateAdvice.LogIfDenied(context, error.Message);
+            services.Identity.CertificateAdvice.LogIfDenied(context, error.Message);
             if (error.Kind == EtcdErrorKind.InvalidAuthToken && stream.Count == 0 && request.StartRevision > 0
                 && _grace.Covers(CallMetadata.ValueOf(context, "user-agent"), CallMetadata.TokenOf(context)))
             {

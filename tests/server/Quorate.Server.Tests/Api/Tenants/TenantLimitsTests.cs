@@ -445,7 +445,7 @@ public sealed class TenantLimitsTests
     private void Measure() => Assert.All(Limits.All, limit => Assert.True(limit.RefreshAsync().Wait(TimeSpan.FromMinutes(1))));
 
     private Task<object> Begin(InternalRaftRequest request, CancellationToken cancellation = default) =>
-        _services.ProposeAsync<object>(request, caller: null, cancellation).AsTask();
+        _services.Proposals.ProposeAsync<object>(request, caller: null, cancellation).AsTask();
 
     private bool Passes(InternalRaftRequest request)
     {

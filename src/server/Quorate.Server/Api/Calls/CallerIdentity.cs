@@ -1,0 +1,68 @@
+using Grpc.Core;
+using Quorate.Auth;
+using Quorate.Http.Callers;
+using Quorate.Replication.Running;
+using Member = Quorate.Replication.Running.Member;
+
+namespace Quorate.Server.Api.Calls;
+
+/// <summary>Determines the user who makes a call, from its token or its certificate.</summary>
+internal sealed class CallerIdentity(Member member, ApiOptions options, CallReads reads)
+{
+    internal CertificateLogin Certificates { get; } = new(member.Auth, options);
+
+    internal CertificateRefusalAdvice CertificateAdvice => field ??= new(member, Certificates);
+
+    internal ExternalCallerGuard ExternalCallers { get; } = new(member.Auth, options);
+
+    /// <summary>
+    /// Returns the authenticated caller (spec 03 §6.6); null while auth is off, or if the call has neither a token nor a
+    /// certificate that names a user. Throws if its token or certificate is refused.
+    /// </summary>
+    public async ValueTask<AuthInfo?> IdentifyAsync(ServerCallContext call)
+    {
+        // Catch up with the leader first if the token may come from a login that this member has not applied. This precedes the
+        // check of IsEnabled, because the member may not even have applied the entry that turned authentication on.
+        string? token = CallMetadata.TokenOf(call);
+        if (member.MayLackLogin(token))
+        {
+            await member.ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
+        }
+
+        if (!member.Auth.IsEnabled)
+        {
+            ExternalCallers.ThrowIfConcerned(call);
+            return null;
+        }
+
+        if (token is not null)
+        {
+            // Record the user in the call, for the load statistics and the audit log. That may have been impossible when it
+            // arrived, if this member did not know the token yet.
+            AuthInfo? user = member.Auth.Resolve(token);
+            if (user is not null && call is ClientCall client)
+            {
+                client.Caller = client.Caller.As(user.Username);
+            }
+
+            return user;
+        }
+
+        if (Certificates.ClaimOf(call) is not { } claim)
+        {
+            return null;
+        }
+
+        // The user may just have been added through another member, so catch up before refusing the certificate. Where
+        // no known user is needed, nameless callers may make some calls, which must not begin to need a quorum.
+        if (Certificates.NeedsKnownUser(claim) && Certificates.LacksUser(claim))
+        {
+            await reads.BarrierAsync(call.CancellationToken).ConfigureAwait(false);
+
+            // Authentication may have been disabled meanwhile, and the checks that follow would then pass a nameless caller.
+            ExternalCallers.ThrowIfRefused(call);
+        }
+
+        return Certificates.Resolve(call, claim);
+    }
+}
