@@ -29,7 +29,7 @@ internal sealed class KvGatewayMethod<TRequest, TResponse>(
         try
         {
             await rules.CheckMemberAsync(request, call);
-            object result = await await service.Begin(request, call);
+            object result = await service.FinishAsync(await service.Begin(request, call));
             using var lazy = result as LazyResponse;
             if (lazy is null)
             {

@@ -20,10 +20,13 @@ internal sealed class KvCallRunner(KvService service, CheckedCallRunner rules, C
         {
             call.ThrowIfCancelled();
             await rules.CheckMemberAsync(request, call).ConfigureAwait(false);
+
+            // This lets the applier's thread send a small response to a write. Ending a trace span would take it too long.
             call.RespondsQuickly = call.Span is null;
             using (Activity? span = call.Span is null ? null : RequestSpans.Begin(request))
             {
-                await SendAsync(call, await await service.Begin(request, call)).ConfigureAwait(false);
+                object response = await service.FinishAsync(await service.Begin(request, call)).ConfigureAwait(false);
+                await SendAsync(call, response).ConfigureAwait(false);
             }
 
             call.End(Status.DefaultSuccess);

@@ -39,7 +39,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
             throw new RpcException(new Status(StatusCode.Unimplemented, "RangeStream does not support revision filters"));
         }
 
-        using var response = (LazyResponse)await await Range(request, context);
+        using var response = (LazyResponse)await FinishAsync(await Range(request, context)).ConfigureAwait(false);
 
         // The JSON gateway does not serve RangeStream, so the call is always a GrpcCall, and the messages can go straight to its
         // stream.
@@ -49,7 +49,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
 
     /// <summary>
     /// Validates a range, a put, a deletion or a transaction, and starts its proposal or, for a linearizable read, its read
-    /// barrier. Await the result twice to get the response.
+    /// barrier. Await the result, and pass it to <see cref="FinishAsync"/>.
     /// </summary>
     public PendingKvRequest Begin(object request, ServerCallContext context) => request switch
     {
@@ -63,14 +63,14 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
     /// Completes a request whose proposal or read barrier has finished. Returns a protobuf message, or a
     /// <see cref="LazyResponse"/> that is ready to be sent, which the caller must dispose.
     /// </summary>
-    public ValueTask<object> FinishAsync(in PendingKvRequest pending) => pending.Request switch
+    public ValueTask<object> FinishAsync(in PendingKvRequest pending) => pending.Work switch
     {
         InternalRaftRequest proposal when pending.Consensus.IsCompletedSuccessfully => RespondAsync(proposal,
             services.Proposals.EndProposal(proposal, pending.Start, pending.Consensus.Result, pending.Context), pending.Context),
         InternalRaftRequest proposal => FinishFailedWriteAsync(proposal, pending),
         RangeRequest range => ReadAsync(range, pending),
         TxnRequest txn => ReadTxnAsync(txn, pending),
-        _ => new((Task<object>)pending.Request),
+        Task<object> write => new(write),
     };
 
     public override async Task<CompactionResponse> Compact(CompactionRequest request, ServerCallContext context)
@@ -111,20 +111,19 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         return AskReadIndex(request, request.Serializable, context);
     }
 
-    private PendingKvRequest AskReadIndex(object request, bool isSerializable, ServerCallContext context) =>
-        new(this, request, context, Stopwatch.GetTimestamp(),
-            isSerializable ? default : services.Reads.BeginReadBarrier(context));
+    private PendingKvRequest AskReadIndex(KvWork read, bool isSerializable, ServerCallContext context) =>
+        new(read, context, Stopwatch.GetTimestamp(), isSerializable ? default : services.Reads.BeginReadBarrier(context));
 
     private PendingKvRequest Propose(InternalRaftRequest proposal, ServerCallContext context)
     {
         ValueTask<AuthInfo?> identifying = services.Identity.IdentifyAsync(context);
         if (!identifying.IsCompleted)
         {
-            return new(this, WriteAsync(proposal, identifying, context), context, Start: 0, Consensus: default);
+            return new(WriteAsync(proposal, identifying, context), context, Start: 0, Consensus: default);
         }
 
         AuthInfo? caller = identifying.Result;
-        return new(this, proposal, context, Stopwatch.GetTimestamp(),
+        return new(proposal, context, Stopwatch.GetTimestamp(),
             services.Proposals.BeginProposal(proposal, caller, context), caller);
     }
 
@@ -186,6 +185,9 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         return await RespondAsync(proposal, response, pending.Context).ConfigureAwait(false);
     }
 
+    /// <param name="response">
+    /// What the applier has returned. It is a <see cref="LazyResponse"/> if its key-value pairs are still in the database.
+    /// </param>
     private ValueTask<object> RespondAsync(InternalRaftRequest proposal, object response, ServerCallContext context)
     {
         if (response is LazyResponse lazy)
