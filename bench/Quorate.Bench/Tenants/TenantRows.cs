@@ -125,7 +125,8 @@ public static class TenantRows
 
     private static IDisposable? Fill(Tenant greedy, int valueSize)
     {
-        foreach (int[] numbers in Enumerable.Range(0, ListedKeys).Chunk(100))
+        // A request must fit into the 64 KiB that Go etcd's flow control allows at first.
+        foreach (int[] numbers in Enumerable.Range(0, ListedKeys).Chunk(50))
         {
             var txn = new TxnRequest();
             txn.Success.AddRange(numbers.Select(number => new RequestOp { RequestPut = greedy.Put($"{number:D8}", valueSize) }));
