@@ -141,7 +141,11 @@ internal sealed partial class Nemesis(ClusterOfMachines cluster)
     /// </summary>
     private bool CanSpareOne() => !IsChanging && cluster.Machines.Where(each => !each.IsGone && each.IsKnown).All(each =>
         each.IsServing && !each.Core!.IsChangingConfiguration
-        && each.Member!.Cluster.Sorted.Count(member => !member.IsLearner) >= 3);
+        && HasSpareVoter([.. each.Member!.Cluster.Sorted.Where(member => !member.IsLearner).Select(member => member.Id)]));
+
+    /// <summary>A voter that was added but never starts counts for the quorum, and gives no vote.</summary>
+    private bool HasSpareVoter(IReadOnlyList<ulong> voters) =>
+        voters.Count(id => cluster.Machines.Any(machine => machine.Id == id)) - 1 > voters.Count / 2;
 
     /// <summary>
     /// Corrupts a file on the given machine. The machine may then have to be replaced, so this method does nothing if the cluster
