@@ -121,9 +121,8 @@ internal sealed class SpareLearnerData(IFileSystem files, string dataDirectory, 
     }
 
     /// <summary>
-    /// Removes the mark of a deletion or move from the directory of a new member, whose data a later start would otherwise
-    /// discard. The mark can remain if its disk was mounted late, or if this start has no --join. It must go before the log is
-    /// created, because only a first start calls this.
+    /// Removes the mark of a deletion or move before a member runs, whose data a later start would otherwise discard. The mark
+    /// can remain if its disk was mounted late, or if this start has no --join.
     /// </summary>
     public void ForgetDiscarding()
     {

@@ -57,6 +57,7 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
         bool hasLog = joiner is not { BeganEmpty: true } && WriteAheadLog.Exists(_settings.Files, _settings.LogDirectory);
         Task<MemberParts> creating = hasLog ? StartFromLogAsync(cancellation) : StartEmptyAsync(cancellation);
         var member = new Member(await creating.ConfigureAwait(false));
+        SpareLearnerData.In(_settings).ForgetDiscarding();
         joiner?.Attach(member);
         Identified?.Invoke(member);
         member.Start();
@@ -83,8 +84,6 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
 
         ClusterMember own = cluster.Members.First(member =>
             kind == StartKind.Enrol ? member.IsAtAnyOf(options.PeerUrls) : member.Name == options.Name);
-        directory.OpenEmpty();
-        SpareLearnerData.In(options).ForgetDiscarding();
         return Finish(kind, directory, directory.Create(cluster, own.Id), cluster, options);
     }
 

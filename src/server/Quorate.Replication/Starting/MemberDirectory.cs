@@ -77,9 +77,11 @@ internal sealed class MemberDirectory(MemberOptions options, MemberLogger log, C
         }
     }
 
-    /// <summary>Locks or creates the database of a new member.</summary>
-    /// <exception cref="BootstrapException">The directory has data.</exception>
-    public void OpenEmpty()
+    /// <summary>
+    /// Creates the files of a new member. The lineage is stored before the log is created, because a directory with a log counts
+    /// as an existing member, and a crash in between must not leave one without its lineage.
+    /// </summary>
+    public BootstrapResult Create(RemoteCluster cluster, ulong id)
     {
         // The start has waited for other members since it found no log, and a disk may have been mounted meanwhile.
         if (WriteAheadLog.Exists(_files, options.LogDirectory))
@@ -89,22 +91,13 @@ internal sealed class MemberDirectory(MemberOptions options, MemberLogger log, C
         }
 
         _backend = _database.OpenFirst();
-    }
-
-    /// <summary>
-    /// Creates the other files of a new member, after <see cref="OpenEmpty"/>. The lineage is stored before the log is created,
-    /// because a directory with a log counts as an existing member, and a crash in between must not leave one without its
-    /// lineage.
-    /// </summary>
-    public BootstrapResult Create(RemoteCluster cluster, ulong id)
-    {
         RecordForceFlag();
         _lineage.Write(cluster.Lineage);
         _wal = WriteAheadLog.Create(_files, options.LogDirectory,
             new Metadata { NodeID = id, ClusterID = cluster.ClusterId }.ToByteArray(), options.UnsafeNoSync);
         Identify(id, cluster.ClusterId);
         log.Info("starting local member", log.Local, log.Cluster);
-        return Describe(id, new ClusterStore(cluster.ClusterId, _backend!, options.MaxLearners));
+        return Describe(id, new ClusterStore(cluster.ClusterId, _backend, options.MaxLearners));
     }
 
     /// <summary>Continues from the result of <see cref="Open"/>.</summary>

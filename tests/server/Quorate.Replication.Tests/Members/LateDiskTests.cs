@@ -20,17 +20,25 @@ public sealed class LateDiskTests
         directory.Prepare(hasLog: false);
         WriteAheadLog.Create(options.Files, options.LogDirectory, [1], false).Dispose();
 
-        var refusal = Assert.Throws<BootstrapException>(directory.OpenEmpty);
+        var refusal = Assert.Throws<BootstrapException>(() => directory.Create(new RemoteCluster(1, []), id: 1));
 
         Assert.StartsWith("a log has appeared", refusal.Message, StringComparison.Ordinal);
     }
 
     [Theory]
-    [InlineData("discarded")]
-    [InlineData("set-aside")]
-    public void The_mark_of_an_earlier_deletion_does_not_apply_to_new_data(string mark)
+    [InlineData("discarded", false)]
+    [InlineData("discarded", true)]
+    [InlineData("set-aside", false)]
+    public void The_mark_of_an_earlier_deletion_does_not_apply_to_new_data(string mark, bool hasLog)
     {
         VirtualMember machine = _cluster[0];
+        if (hasLog)
+        {
+            machine.Start();
+            _cluster.Until(() => machine.Running.IsReady);
+            machine.Stop();
+        }
+
         IFileSystem files = machine.Disk.Mount();
         files.CreateDurableDirectory("/data/member");
         new MarkerFile(files, "/data/member", "spare").Write(mark);
