@@ -8,6 +8,7 @@ namespace Quorate.Client;
 internal static class ReservedRoleAdvice
 {
     private static readonly TimeSpan s_timeout = TimeSpan.FromSeconds(5);
+    private static readonly TimeSpan s_timeForOthers = TimeSpan.FromSeconds(1);
 
     /// <summary>Whether an error or one of its causes is a denial. Before 3.6, etcd words some of them differently.</summary>
     public static bool IsDenial(Exception? error) => error is not null
@@ -46,6 +47,8 @@ internal static class ReservedRoleAdvice
             string[] roles = [.. all.Where(ReservedRoles.Contains).Select(role => $"the role {role}")];
             if (roles.Length > 0 && await LimitSettings.ReadAsync(client, settled.Token).ConfigureAwait(false) is not null)
             {
+                // The other members need about as long as this one, unless they are silent.
+                settled.CancelAfter(s_timeForOthers);
                 return null;
             }
 
