@@ -36,7 +36,7 @@ public sealed class MixedRefusalTests
 
     [Theory]
     [GoReleases]
-    public async Task The_status_of_authentication_is_refused_beside_a_member_that_would_crash_at_its_entry(string release)
+    public async Task Calls_are_refused_beside_a_member_that_would_crash_at_their_entries(string release)
     {
         var go = GoEtcd.Of(release);
         await using TestCluster cluster = MixedClusters.Create(go.Minor, Host.Loopbacks(2), [go.Etcd, Programs.Etcd]);
@@ -45,7 +45,9 @@ public sealed class MixedRefusalTests
         await cluster.VersionDecidedAsync();
 
         Command status = await Ctl.To(cluster.Members[1]).TryAsync("auth", "status", "--command-timeout=1m");
+        Command downgrade = await Ctl.To(cluster.Members[1]).TryAsync("downgrade", "enable", "3.3", "--command-timeout=1m");
 
+        Assert.Contains("invalid downgrade target version", downgrade.Error, StringComparison.Ordinal);
         Assert.Equal(go.Minor == "3.4", status.Error.Contains("unknown method AuthStatus", StringComparison.Ordinal));
         Assert.Equal("OK\n", await Ctl.To(cluster.Members[0]).RunAsync("put", "key", "value", "--command-timeout=1m"));
     }

@@ -276,7 +276,9 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
 
         await services.Reads.BarrierAsync(context.CancellationToken).ConfigureAwait(false);
         Version current = services.Member.Cluster.Version!;
-        if (target != new Version(current.Major, Math.Max(current.Minor - 1, 0)))
+
+        // A member of 3.4 does not know the entry of a downgrade, and crashes when it applies it.
+        if (target != new Version(current.Major, Math.Max(current.Minor - 1, 0)) || services.Member.KnowsMembersOf34)
         {
             throw EtcdErrors.InvalidDowngradeTargetVersion;
         }
