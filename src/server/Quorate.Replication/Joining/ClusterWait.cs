@@ -20,6 +20,9 @@ internal sealed class ClusterWait(JoinSettings settings, MemberOptions options, 
         await founder.AnswerProbesAsync(isSpare: false).ConfigureAwait(false);
         EmptyDirectoryWatcher directory = settings.EmptyDirectoryWatcher
             ?? new EmptyDirectoryWatcher(options.Files, options.DataDirectory, options.LogDirectory, options.Time);
+
+        // The watcher ignores the files that were there when it began, so those must be shown to hold no data. A log, and any
+        // other file that appears or changes later, counts as data.
         directory.CheckLeftovers(new DatabaseOpener(options, log, cancellation).CheckEmpty);
         founder.Directory = directory;
         JoinResult start = await WaitForIdAsync(directory, cancellation).ConfigureAwait(false);

@@ -76,7 +76,10 @@ internal static class MembershipReplay
         return [.. listed.Sorted.Where(member => !configuration.Contains(member.Id) && !changed.Contains(member.Id))];
     }
 
-    /// <summary>Restores the membership at the database's index when a member restarts.</summary>
+    /// <summary>
+    /// Restores the membership at the database's index when a member restarts. Corrections go into the database's batch in
+    /// memory, and reach the file only if a member runs and commits them.
+    /// </summary>
     /// <param name="snapshot">The snapshot before the first entry of the log; null if the log is complete.</param>
     public static void Restore(ClusterStore cluster, Backend backend, Snapshot? snapshot, IReadOnlyList<Entry> entries)
     {

@@ -70,7 +70,7 @@ internal sealed class MemberRunner(TimeProvider time)
     {
         null when startError is DataAppearedException => new RunOutcome.Retry(RetryReason.DataAppeared),
         { HasHandedOver: true } => new RunOutcome.Retry(RetryReason.HandedOver),
-        { WasRemoved: true, IsReplaced: false } when SpareLearnerData.IsSpare(ended.Options, ended.Id) =>
+        { WasRemoved: true, WasDroppedByRecovery: false } when SpareLearnerData.IsSpare(ended.Options, ended.Id) =>
             new RunOutcome.Retry(RetryReason.NotNeeded),
         { IsReleased: true } => new RunOutcome.Retry(RetryReason.Released),
         { WasRemoved: true } => new RunOutcome.Retire(startError),

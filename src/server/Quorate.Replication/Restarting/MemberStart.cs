@@ -199,7 +199,7 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
         bool forces = Forces;
         if (_settings.ForceNewCluster && !forces)
         {
-            directory.RecordForceFlag();
+            directory.RecordWhetherFlagIsSet();
         }
 
         var fences = new Fences(directory.Options, _log);

@@ -208,7 +208,7 @@ internal sealed class Member : IPeerHandler, IAsyncDisposable
     public bool IsReleased => _parts.Removal.IsReleased;
 
     /// <summary>Whether a forced recovery has removed this member.</summary>
-    public bool IsReplaced => _parts.Removal.IsReplaced;
+    public bool WasDroppedByRecovery => _parts.Removal.WasDroppedByRecovery;
 
     /// <summary>Whether the member has failed on a damaged database, and another member could send a whole one.</summary>
     public bool MayHeal => Failure is BoltException && Cluster.Members.Count > 1;

@@ -91,7 +91,7 @@ internal sealed class MemberDirectory(MemberOptions options, MemberLogger log, C
         }
 
         _backend = _database.OpenFirst();
-        RecordForceFlag();
+        RecordWhetherFlagIsSet();
         _lineage.Write(cluster.Lineage);
         _wal = WriteAheadLog.Create(_files, options.LogDirectory,
             new Metadata { NodeID = id, ClusterID = cluster.ClusterId }.ToByteArray(), options.UnsafeNoSync);
@@ -119,7 +119,7 @@ internal sealed class MemberDirectory(MemberOptions options, MemberLogger log, C
             stored.Entries.AddRange(appended);
         }
 
-        RecordForceFlag();
+        RecordWhetherFlagIsSet();
 
         // Everything in the database was committed, even if the last hard state has a lower commit index.
         ulong commit = Math.Max(state.Commit, stored.DatabaseIndex);
@@ -153,7 +153,7 @@ internal sealed class MemberDirectory(MemberOptions options, MemberLogger log, C
     /// The file is written before the member can gain a peer, so no start with the flag finds new peers without it. A recovery
     /// writes it after its log is durable. A crash in between leaves a member that is alone, and may force again.
     /// </remarks>
-    public void RecordForceFlag()
+    public void RecordWhetherFlagIsSet()
     {
         if (options.ForceNewCluster)
         {

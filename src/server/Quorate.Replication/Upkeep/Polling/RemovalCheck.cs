@@ -45,7 +45,7 @@ internal sealed class RemovalCheck(MemberContext local)
     public bool WasRemoved { get; private set; }
 
     /// <summary>Whether a forced recovery has removed this member. The recovered cluster does not need its vote then.</summary>
-    public bool IsReplaced { get; private set; }
+    public bool WasDroppedByRecovery { get; private set; }
 
     /// <summary>Runs before a replaced member ends, when it no longer serves clients.</summary>
     public Func<Task>? Replaced { get; set; }
@@ -57,7 +57,8 @@ internal sealed class RemovalCheck(MemberContext local)
     public bool HasHandedOver { get; private set; }
 
     /// <summary>
-    /// Whether this member has --voters, is among the <see cref="ReleasedMembers"/>, and a majority has applied its removal.
+    /// Whether the leader, and not an operator, has removed this member, so that its host may return as a spare.
+    /// It has --voters, is among the <see cref="ReleasedMembers"/>, and a majority has applied its removal.
     /// </summary>
     public bool IsReleased { get; private set; }
 
@@ -134,12 +135,12 @@ internal sealed class RemovalCheck(MemberContext local)
             Task lingering = _time.PauseAsync(linger, local.Ending);
             bool isKnown = await WaitUntilKnownAsync(lingering, remaining ?? local.Cluster.Sorted).ConfigureAwait(false);
             await lingering.ConfigureAwait(false);
-            if (IsReplaced && local.Options.ForceNewCluster)
+            if (WasDroppedByRecovery && local.Options.ForceNewCluster)
             {
                 _log.TryStore("failed to record that --force-new-cluster is outdated", local.Options.Record.RecordPeerWentOn);
             }
 
-            if (IsReplaced && Replaced is { } replaced)
+            if (WasDroppedByRecovery && Replaced is { } replaced)
             {
                 await replaced().ConfigureAwait(false);
             }
@@ -154,8 +155,8 @@ internal sealed class RemovalCheck(MemberContext local)
             }
 
             WasRemoved = true;
-            local.Lifetime.IsRemovalKnownToMajority = isKnown && !IsReplaced;
-            bool mayWaitAsSpare = isKnown && !IsReplaced && local.Options.CanBeSpare;
+            local.Lifetime.IsRemovalKnownToMajority = isKnown && !WasDroppedByRecovery;
+            bool mayWaitAsSpare = isKnown && !WasDroppedByRecovery && local.Options.CanBeSpare;
             IsReleased = mayWaitAsSpare && _isReportedReleased;
             HasHandedOver = mayWaitAsSpare
                 && (SeatHandover.HasSuccessor(local.Cluster.Sorted, local.Id) || SeatHandover.HasSuccessor(_newest, local.Id));
@@ -184,7 +185,7 @@ internal sealed class RemovalCheck(MemberContext local)
 
     private string GetDataDirectoryAdvice(bool isKnown)
     {
-        if (IsReplaced)
+        if (WasDroppedByRecovery)
         {
             // The claim that this member was removed comes from a peer that was recovered by force. The operator may have
             // abandoned that recovery, so the data must be kept.
@@ -205,13 +206,14 @@ internal sealed class RemovalCheck(MemberContext local)
         PeerAnswer[] answers = await local.AskOthersAsync(local.Cluster.Sorted, cancellation).ConfigureAwait(false);
         if (answers.Any(each => HasReplaced(each.Member, each.Cluster)))
         {
-            IsReplaced = true;
+            WasDroppedByRecovery = true;
         }
 
         // A Quorate peer must say that it has removed this member. A member of etcd does not tell a removed id from an unknown
         // one (its StatusOfAsker is null), so its list lacks this member also if it has not applied the addition yet. That list
         // therefore confirms only its own report. Without a reporter, it takes a majority.
-        return IsReplaced || answers.Any(answer => Omits(answer) && answer.Cluster!.StatusOfAsker == MemberIdStatus.Removed)
+        return WasDroppedByRecovery
+            || answers.Any(answer => Omits(answer) && answer.Cluster!.StatusOfAsker == MemberIdStatus.Removed)
             || (reporter == 0 ? Array.FindAll(answers, each => !each.Member.IsLearner).HasMajority(GoOmits)
                 : answers.Any(each => each.Member.Id == reporter && GoOmits(each)));
 
@@ -230,7 +232,7 @@ internal sealed class RemovalCheck(MemberContext local)
     {
         long start = _time.GetTimestamp(), lastLogged = 0;
         CancellationToken cancellation = local.Ending;
-        while (!IsReplaced)
+        while (!WasDroppedByRecovery)
         {
             // Learners are asked too: they may have been promoted, and be the only members left.
             PeerAnswer[] answers = await local.AskOthersAsync(remaining, cancellation).ConfigureAwait(false);
