@@ -36,8 +36,8 @@ internal sealed partial class AuthStore
     }
 
     /// <summary>
-    /// Checks a call to the auth service on the member that receives it: the permissions that its log entry will need, and the
-    /// age of the token.
+    /// Checks a write, usually of the auth service, on the member that receives it: the permissions that its log entry will need,
+    /// and the age of the token.
     /// </summary>
     public void CheckCall(AuthInfo? caller, InternalRaftRequest request)
     {

@@ -481,6 +481,7 @@ internal sealed class Applier : Worker
 
     private void Finish(PendingProposal? proposal, object? response, Exception? error)
     {
+        // A failed request has no response, and neither have some internal ones. The proposal then stands in as a placeholder.
         bool isDelivered = proposal is not null && proposal.TryFinish(response ?? proposal, error);
         if (isDelivered)
         {

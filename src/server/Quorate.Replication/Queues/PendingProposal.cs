@@ -79,7 +79,8 @@ internal sealed class PendingProposal : PendingCall
 
     /// <summary>
     /// True for a small, successful response to a caller that handles it quickly. An error does not qualify, because it is
-    /// delivered by throwing an exception, which is slow.
+    /// delivered by throwing an exception, which is slow. A <c>LazyResponse</c> of any size does, because its caller does the
+    /// work for a large one in turns of the fair scheduler.
     /// </summary>
     public override bool IsShort => Call is { RespondsQuickly: true } && !HasFailed
         && (Response is not IMessage answer || answer.CalculateSize() <= Small);

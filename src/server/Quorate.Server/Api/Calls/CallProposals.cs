@@ -118,6 +118,8 @@ internal sealed class CallProposals(Member member, ServiceContext services)
         async ValueTask<object> IdentifyAndProposeAsync(EtcdException refusal, ClientCall client)
         {
             caller = await services.Identity.IdentifyAsync(client).ConfigureAwait(false) ?? throw refusal;
+
+            // The checks before the first entry have passed because authentication seemed off, so they must be made now.
             member.Auth.CheckCall(caller, request);
             return await BeginProposal(request, caller, client, cancellation).ConfigureAwait(false);
         }

@@ -21,7 +21,8 @@ internal sealed class KvCallRunner(KvService service, CheckedCallRunner rules, C
             call.ThrowIfCancelled();
             await rules.CheckMemberAsync(request, call).ConfigureAwait(false);
 
-            // This lets the applier's thread send a small response to a write. Ending a trace span would take it too long.
+            // This lets the thread that applies a write send a small response itself. That may be the log writer's, or one that
+            // has delivered a peer's message (see Worker). Ending a trace span would take it too long.
             call.RespondsQuickly = call.Span is null;
             using (Activity? span = call.Span is null ? null : RequestSpans.Begin(request))
             {
