@@ -50,11 +50,18 @@ suffix=
 
 mkdir -p "$out"
 out=$(cd "$out" && pwd)
-rm -f "$out/target"
+rm -f "$out"/{target,hot-methods}
 for name in etcd etcdctl etcdutl; do
   dotnet publish "src/programs/$name/$name.csproj" -c Release -o "$work/$name" "${options[@]}"
   install -m 755 "$work/$name/$name$suffix" "$out/$name$suffix"
 done
+# The compiler ignores the names in its list of hot methods that no longer exist. release.sh reads the percentage that do.
+if [ -f "$work/etcd/etcd.dbg" ]; then
+  list=src/programs/etcd/hot-methods.txt
+  found=$(tr '\0' '\n' < "$work/etcd/etcd.dbg" | LC_ALL=C grep -aFxf $list | LC_ALL=C sort -u | wc -l) || found=0
+  echo $((100 * found / $(grep -vc '^#' $list))) > "$out/hot-methods"
+  echo "$(< "$out/hot-methods") % of the hot methods are in etcd; bench/order-methods renews their list"
+fi
 dotnet run deploy/licenses.cs -- "$out/THIRD-PARTY-LICENSES.txt" src/programs/{etcd,etcdctl,etcdutl}/obj/project.assets.json
 # For release.sh, which cannot ask programs of another system for their version.
 [ -z "$system" ] || echo "$system ${version:-$(dotnet msbuild src/programs/etcd -getProperty:Version)}" > "$out/target"

@@ -76,6 +76,10 @@ for system in "${systems[@]}"; do
   folder=$work/$name
   from=${executables[$system]:-$work/$system}
   [ -n "${executables[$system]:-}" ] || ./publish.sh "$from" "$version" "$system"
+  # Development versions are exempt, so that no ordinary edit fails CI for this.
+  if [[ $system = linux-x64 && $version != *-dev ]] && [ "$(cat "$from/hot-methods" || echo 0)" -lt 90 ]; then
+    fail "under 90 % of src/programs/etcd/hot-methods.txt match the executable; run bench/order-methods, and commit the list"
+  fi
   suffix=
   [[ $system != win-* ]] || suffix=.exe
   mkdir "$folder"
