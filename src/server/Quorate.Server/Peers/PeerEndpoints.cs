@@ -113,16 +113,11 @@ internal sealed class PeerEndpoints
         return ErrorAsync(context, 405, "Method Not Allowed");
     }
 
-    private async Task ProbeAsync(HttpContext context)
+    private Task ProbeAsync(HttpContext context)
     {
         string now = _transport.Time.GetUtcNow().ToString("yyyy-MM-dd'T'HH:mm:ss.fffffff'00Z'", CultureInfo.InvariantCulture);
-        context.Response.ContentType = "text/plain; charset=utf-8";
-        await context.Response.WriteAsync($"{{\"OK\":true,\"Now\":\"{now}\"}}\n", context.RequestAborted);
+        return SendAsync(context, "text/plain; charset=utf-8", Encoding.UTF8.GetBytes($"{{\"OK\":true,\"Now\":\"{now}\"}}\n"));
     }
 
-    private async Task GetVersionAsync(HttpContext context)
-    {
-        context.Response.ContentType = "application/json";
-        await context.Response.Body.WriteAsync(VersionJson(_member), context.RequestAborted);
-    }
+    private Task GetVersionAsync(HttpContext context) => SendAsync(context, "application/json", VersionJson(_member));
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using System.Text;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 
@@ -50,9 +51,14 @@ internal static class PeerHttpHelpers
         return context.Response.WriteAsync("{\"message\":\"Internal Server Error\"}", context.RequestAborted);
     }
 
-    public static Task WriteJsonAsync(HttpContext context, string json)
+    public static Task WriteJsonAsync(HttpContext context, string json) =>
+        SendAsync(context, "application/json", Encoding.UTF8.GetBytes(json));
+
+    /// <summary>Sends a body with its length. A chunked one would end in a second packet, which wakes the peer again.</summary>
+    public static Task SendAsync(HttpContext context, string contentType, ReadOnlyMemory<byte> body)
     {
-        context.Response.ContentType = "application/json";
-        return context.Response.WriteAsync(json, context.RequestAborted);
+        context.Response.ContentType = contentType;
+        context.Response.ContentLength = body.Length;
+        return context.Response.Body.WriteAsync(body, context.RequestAborted).AsTask();
     }
 }
