@@ -41,6 +41,7 @@ internal sealed class WriteRefusals(MemberContext local, ReplicatedState stores,
     /// <summary>
     /// Second, if <see cref="ProposalAdmissionCheck.MustCheck(InternalRaftRequest)"/>: members would apply it differently, it
     /// touches too many keys or values, its tombstones do not fit on the disks, or its users and roles do not fit into memory.
+    /// In most of these cases, its permissions are checked first.
     /// </summary>
     /// <returns>The space that is reserved for the request until it has been applied, if any.</returns>
     public async ValueTask<IDisposable?> CheckEffectsAsync(InternalRaftRequest request, CancellationToken cancellation) =>

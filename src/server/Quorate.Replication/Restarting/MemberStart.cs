@@ -65,6 +65,9 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
         return member;
     }
 
+    /// <remarks>
+    /// Without a log, --force-new-cluster forces nothing. But it is recorded, so the next start with it counts as the second.
+    /// </remarks>
     private async Task<MemberParts> StartEmptyAsync(CancellationToken cancellation)
     {
         // With --join, the hosts come first: a disk may still be mounted, so the directory stays untouched during that wait.
