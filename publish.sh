@@ -58,7 +58,7 @@ done
 # The compiler ignores the names in its list of hot methods that no longer exist. release.sh reads the percentage that do.
 if [ -f "$work/etcd/etcd.dbg" ]; then
   list=src/programs/etcd/hot-methods.txt
-  found=$(tr '\0' '\n' < "$work/etcd/etcd.dbg" | LC_ALL=C grep -aFxf $list | LC_ALL=C sort -u | wc -l) || found=0
+  found=$(nm -P "$work/etcd/etcd.dbg" | cut -d ' ' -f 1 | LC_ALL=C grep -cFxf $list) || found=0
   echo $((100 * found / $(grep -vc '^#' $list))) > "$out/hot-methods"
   echo "$(< "$out/hot-methods") % of the hot methods are in etcd; bench/order-methods renews their list"
 fi
