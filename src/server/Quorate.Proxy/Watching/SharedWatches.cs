@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Proxy.Metrics;
@@ -67,12 +68,14 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
     /// <summary>
     /// Returns how often each shared watch requests progress, which keeps an idle one from resuming in compacted history after
     /// its member has failed. Together they stay within a fixed rate, so that idle ranges cost the same however many there are.
+    /// Those of one second leave together, because a wake-up for each would cost three times as much.
     /// </summary>
     public TimeSpan ProgressInterval()
     {
         lock (_lock)
         {
-            return TimeSpan.FromSeconds(Math.Max(ShortestProgressSeconds, (double)_watches.Count / ProgressRequestsPerSecond));
+            double seconds = Math.Max(ShortestProgressSeconds, (double)_watches.Count / ProgressRequestsPerSecond);
+            return Time.Coalesce(TimeSpan.FromSeconds(seconds));
         }
     }
 
