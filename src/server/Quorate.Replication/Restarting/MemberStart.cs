@@ -148,7 +148,7 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
             }
         }
 
-        // Ask the hosts of --join, which can only forbid the start.
+        // Ask the hosts of --join, which can forbid the start, and tell which version of etcd to act as.
         if (joiner is not null)
         {
             Version version = await joiner.CheckHostsAsync(stored, opening.Forces, cancellation).ConfigureAwait(false);

@@ -83,6 +83,7 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         return response;
     }
 
+    /// <remarks>The permissions of a write are checked when its entry is applied, in <c>RequestApplier.Admit</c>.</remarks>
     private new PendingKvRequest Put(PutRequest request, ServerCallContext context)
     {
         services.Proposals.CheckQuota(Quota.CostOf(request));
