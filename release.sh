@@ -4,7 +4,7 @@
 # ./release.sh VERSION [DIR] [EXECUTABLES...]   (default artifacts/release)
 # EXECUTABLES are folders in which publish.sh has put those of this commit and VERSION, the one for this machine first. The
 # release then has only their systems. Without them, the executables of all systems are made.
-# Needs what publish.sh needs for those systems, git, apt, dpkg-deb and objdump (Debian: dpkg, binutils), and zip for Windows.
+# Needs what publish.sh needs for those systems, git, apt, dpkg-deb, objdump and nm (Debian: dpkg, binutils), and zip for Windows.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
@@ -18,7 +18,7 @@ number='(0|[1-9][0-9]{0,4})' part='(0|[1-9][0-9]*|[0-9]*[a-zA-Z-][0-9a-zA-Z-]*)'
 [[ $version =~ ^$number\.$number\.$number(-$part(\.$part)*)?$ ]] ||
   fail "\"$version\" is no version: it has three numbers, such as 1.2.0, and maybe a suffix, such as 1.2.0-rc.1"
 for each in "${BASH_REMATCH[@]:1:3}"; do [ "$each" -le 65534 ] || fail "\"$version\" is no version: $each is above 65534"; done
-for tool in git dotnet apt-get dpkg-deb objdump; do command -v "$tool" >/dev/null || fail "$tool is missing"; done
+for tool in git dotnet apt-get dpkg-deb objdump nm; do command -v "$tool" >/dev/null || fail "$tool is missing"; done
 
 # A version that Debian sorts as NuGet does: what follows "~" comes before the version without it.
 debian() { sed -e 's/-/~/' -e 's/-/./g' <<< "$1"; }
@@ -62,7 +62,7 @@ fi
 
 out=${2:-artifacts/release}
 [ -z "$(ls -A "$out" 2>/dev/null)" ] || fail "$out is not empty"
-mkdir -p "$out/packages"
+mkdir -p "$out"
 out=$(cd "$out" && pwd)
 # The time of the commit is the time of all files, so that the same commit gives the same release.
 SOURCE_DATE_EPOCH=$(git log -1 --format=%ct)
@@ -77,7 +77,7 @@ for system in "${systems[@]}"; do
   from=${executables[$system]:-$work/$system}
   [ -n "${executables[$system]:-}" ] || ./publish.sh "$from" "$version" "$system"
   # Development versions are exempt, so that no ordinary edit fails CI for this.
-  if [[ $system = linux-x64 && $version != *-dev ]] && [ "$(cat "$from/hot-methods" || echo 0)" -lt 90 ]; then
+  if [[ $system = linux-x64 && $version != *-dev ]] && ! [ "$(cat "$from/hot-methods")" -ge 90 ]; then
     fail "under 90 % of src/programs/etcd/hot-methods.txt match the executable; run bench/order-methods, and commit the list"
   fi
   suffix=
