@@ -17,6 +17,7 @@ using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 using Quorate.Replication.Queues;
 using Quorate.Replication.Requests;
+using Quorate.Replication.Upkeep.Versions;
 using Quorate.Storage.Bolt;
 
 namespace Quorate.Replication.Running;
@@ -123,6 +124,9 @@ internal sealed class Member : IPeerHandler, IAsyncDisposable
     /// Whether some members may run etcd 3.4. Before the cluster version is decided, the versions that peers report answer that.
     /// </summary>
     public bool KnowsMembersOf34 => Cluster.IsAtLeast(4) ? Cluster.HasMembersOf34 : _local.HasSeenPeerOf34;
+
+    /// <inheritdoc cref="PeerVersions.AnyRuns34Async"/>
+    public Task<bool> HasPeerOf34Async() => new PeerVersions(_local).AnyRuns34Async();
 
     /// <summary>
     /// Completes when the member may serve clients, which is not before it has published its name and client URLs.

@@ -52,6 +52,28 @@ public sealed class MixedRefusalTests
         Assert.Equal("OK\n", await Ctl.To(cluster.Members[0]).RunAsync("put", "key", "value", "--command-timeout=1m"));
     }
 
+    [Fact]
+    public async Task A_downgrade_cannot_be_cancelled_once_a_member_runs_3_4()
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd], "--compat-version=3.5");
+        await cluster.VersionDecidedAsync();
+        Ctl ctl = Ctl.To(cluster.Members[0]) with { Options = ["--command-timeout=1m"] };
+        ClusterMember lowered = cluster.Members[1];
+        await ctl.RunAsync("downgrade", "enable", "3.4");
+        using var http = new HttpClient();
+        await Eventually.HoldsAsync(async () => (await http.GetStringAsync($"{lowered.Host.ClientUrl}/version"))
+            .Contains("\"etcdcluster\":\"3.4", StringComparison.Ordinal), () => lowered.Program!.Output);
+
+        // A defragmentation commits the database, so that it has the lower version after the kill.
+        await Ctl.To(lowered).RunAsync("defrag", "--command-timeout=1m");
+        await lowered.KillAsync();
+        lowered.ExtraArguments.Add("--compat-version=3.4");
+        lowered.Restart();
+        await cluster.HealthyAsync();
+
+        Assert.Contains("a member runs etcd 3.4", (await ctl.TryAsync("downgrade", "cancel")).Error, StringComparison.Ordinal);
+    }
+
     private static async Task RefusesAsync(ClusterMember member, string reason, string remedy)
     {
         Assert.Equal(1, await member.Program!.ExitAsync());

@@ -36,12 +36,15 @@ internal sealed class PeerVersions(MemberContext local)
     public Task<PeerVersion?[]> GetAllAsync(ClusterView view) =>
         Task.WhenAll(view.Sorted.Where(peer => peer.Id != local.Id).Select(AskAsync));
 
+    /// <summary>Whether another member answers now that it runs etcd 3.4 or earlier.</summary>
+    public async Task<bool> AnyRuns34Async() => (await GetAllAsync(local.Cluster).ConfigureAwait(false)).Any(Is34);
+
     public async Task<PeerVersion?> AskAsync(ClusterMember peer)
     {
         try
         {
             PeerVersion? version = await local.Transport.GetVersionAsync(peer, local.Ending).ConfigureAwait(false);
-            if (version is not null && EtcdVersion.ParseMinor(version.Server) is { Major: 3, Minor: < 5 })
+            if (Is34(version))
             {
                 local.HasSeenPeerOf34 = true;
             }
@@ -53,4 +56,7 @@ internal sealed class PeerVersions(MemberContext local)
             return null;
         }
     }
+
+    private static bool Is34(PeerVersion? version) =>
+        version is not null && EtcdVersion.ParseMinor(version.Server) is { Major: 3, Minor: < 5 };
 }
