@@ -93,10 +93,13 @@ internal sealed class WatchReader : IDisposable
     public WatchPurpose? Purpose { get; init; }
 
     /// <summary>
-    /// Returns how long a watch without a <see cref="Purpose"/> waits until it requests the next progress report by itself; null
-    /// for no requests. It then resumes at most two intervals in the past, however long it has been idle.
+    /// Waits until a watch without a <see cref="Purpose"/> should request its next progress report; null for no requests. It then
+    /// resumes at most two such waits in the past, however long it has been idle.
     /// </summary>
-    public Func<TimeSpan>? ProgressInterval { get; init; }
+    public Func<CancellationToken, Task>? AwaitProgressTurn { get; init; }
+
+    /// <summary>The revision at which a watch without a <see cref="Purpose"/> would resume now. Any thread may read it.</summary>
+    public long ResumeRevision => Math.Max(Volatile.Read(ref _next), _progress?.Reached?.Revision + 1 ?? 0);
 
     public StreamGroup Group { get; set; } = StreamGroup.Settled;
 
@@ -276,9 +279,9 @@ internal sealed class WatchReader : IDisposable
     {
         WatchCreateRequest request = _wanted.Clone();
         request.StartRevision = _next;
-        if (ProgressInterval is { } interval)
+        if (AwaitProgressTurn is { } awaitTurn)
         {
-            _progress ??= new IdleWatchProgress(interval, _client.Options.TimeProvider, SendProgressRequestAsync);
+            _progress ??= new IdleWatchProgress(awaitTurn, SendProgressRequestAsync);
             request.WatchId = IdleWatchProgress.WatchId;
         }
 

@@ -33,7 +33,6 @@ public sealed class SharedWatchTests : IAsyncLifetime
     private readonly Account _account = new Accounts(1 << 30).Create();
     private readonly FakeTimeProvider _time = new();
     private CatchUpSlots _slots = null!;
-    private SharedWatches _shared = null!;
     private FakeServer _server = null!;
     private EtcdClient _client = null!;
     private ClientWatchStream _stream = null!;
@@ -44,8 +43,8 @@ public sealed class SharedWatchTests : IAsyncLifetime
         _server = await FakeServer.StartAsync(_member, _status, new LeaderHealth(() => _member.HasLeader));
         _client = Patient.Client(_server.Endpoint);
         _slots = new CatchUpSlots(Slots, _time);
-        _shared = new SharedWatches(new ProxyMetrics()) { Slots = _slots, Time = _time };
-        _stream = new ClientWatchStream(_client, _shared, [], "", _account);
+        var shared = new SharedWatches(new ProxyMetrics()) { Slots = _slots, Time = _time };
+        _stream = new ClientWatchStream(_client, shared, [], "", _account);
         _running = _stream.RunAsync(_call, _call, _ending.Token);
     }
 
@@ -79,16 +78,6 @@ public sealed class SharedWatchTests : IAsyncLifetime
         }
 
         await AcceptAsync(startRevision: 7);
-    }
-
-    [Fact]
-    public async Task Many_idle_ranges_together_request_progress_no_more_often_than_two_hundred_do()
-    {
-        for (int count = 1; count <= 300; count++)
-        {
-            await JoinAsync(id: count, key: $"{count}");
-            Assert.Equal(Math.Min(count, 200) / 4.0, count / _shared.ProgressInterval().TotalSeconds, precision: 3);
-        }
     }
 
     /// <summary>The watcher is created between the progress request and the member's response.</summary>

@@ -17,25 +17,20 @@ internal sealed class IdleWatchProgress : IDisposable
     /// </summary>
     public const long WatchId = 1;
 
-    private readonly TimeProvider _time;
     private readonly CancellationTokenSource _disposed = new();
     private volatile bool _isSupported;
     private volatile bool _hasReaderAsked;
     private volatile bool _ownsReports;
     private ResponseHeader? _candidate;
 
-    /// <param name="interval">Returns the time until the next request.</param>
+    /// <param name="awaitTurn">Waits until the next request is due.</param>
     /// <param name="request">Sends a progress request, if the watch has a stream.</param>
-    public IdleWatchProgress(Func<TimeSpan> interval, TimeProvider time, Func<Task> request)
-    {
-        _time = time;
-        _ = AskAsync(interval, request);
-    }
+    public IdleWatchProgress(Func<CancellationToken, Task> awaitTurn, Func<Task> request) => _ = AskAsync(awaitTurn, request);
 
     /// <summary>The header of the latest report after which the watch can resume; null if there is none on this stream.</summary>
     public ResponseHeader? Reached { get; private set; }
 
-    /// <summary>Leaves the reports to the reader for at least an interval, because it has asked for one itself.</summary>
+    /// <summary>Leaves the reports to the reader until the next turn has passed, because it has asked for one itself.</summary>
     public void NoteReaderRequest() => (_hasReaderAsked, _ownsReports) = (true, false);
 
     /// <summary>Takes note of a response. Returns true if it is a report that the reader has not asked for.</summary>
@@ -68,11 +63,11 @@ internal sealed class IdleWatchProgress : IDisposable
 
     public void Dispose() => _disposed.Cancel();
 
-    private async Task AskAsync(Func<TimeSpan> interval, Func<Task> request)
+    private async Task AskAsync(Func<CancellationToken, Task> awaitTurn, Func<Task> request)
     {
         while (true)
         {
-            await Task.Delay(interval(), _time, _disposed.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await awaitTurn(_disposed.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             if (_disposed.IsCancellationRequested)
             {
                 return;

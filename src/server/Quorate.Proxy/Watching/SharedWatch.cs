@@ -1,9 +1,12 @@
+using Google.Protobuf;
+using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Proxy.Api;
 using Quorate.Proxy.Metrics;
+using Metadata = Grpc.Core.Metadata;
 
 namespace Quorate.Proxy.Watching;
 
@@ -30,6 +33,9 @@ internal sealed class SharedWatch
     private readonly Lock _lock = new();
     private readonly HashSet<Watcher> _watchers = [];
     private readonly CancellationTokenSource _ending = new();
+    private readonly EtcdClient _client;
+    private readonly Metadata _headers;
+    private readonly ByteString _key;
     private readonly ResponseMemory _memory;
     private readonly WatchReader _reader;
     private readonly TimeProvider _time;
@@ -46,6 +52,7 @@ internal sealed class SharedWatch
     private long _delivered;
     private bool _hasStarted;
     private bool _hasEnded;
+    private bool _mayRead = true;
 
     /// <param name="request">The request, including the start revision.</param>
     /// <param name="first">
@@ -53,15 +60,50 @@ internal sealed class SharedWatch
     /// stream's account.
     /// </param>
     public SharedWatch(ClientWatchStream first, WatchCreateRequest request, ProxyMetrics metrics, TimeProvider time,
-        Func<TimeSpan> progressInterval, Action<SharedWatch> ended)
+        ProgressRounds rounds, Action<SharedWatch> ended)
     {
         (_metrics, _time, _ended, _delivered) = (metrics, time, ended, request.StartRevision - 1);
+
+        // In a watch, the empty key means the key 0, which a read must spell out (spec 02 §1).
+        (_client, _headers, _key) = (first.Client, first.Headers, request.Key.IsEmpty ? ByteString.CopyFrom(0) : request.Key);
         _memory = new ResponseMemory(first.Account, _ending.Token);
         _reader = new WatchReader(first.Client, request, _memory.Token, first.Headers)
         {
             RunsWithoutLeader = true,
-            ProgressInterval = progressInterval,
+            AwaitProgressTurn = rounds.AwaitTurnAsync,
         };
+    }
+
+    /// <summary>The position of this watch among all shared watches, in the order of their creation.</summary>
+    public required long Number { get; init; }
+
+    /// <inheritdoc cref="WatchReader.ResumeRevision"/>
+    public long ResumeRevision => _reader.ResumeRevision;
+
+    /// <summary>
+    /// Returns whether a member says that a revision is compacted. It counts the first key of this watch, with the watch's token.
+    /// After a refusal it does not ask again, because members log each one.
+    /// </summary>
+    public async Task<bool> IsCompactedAsync(long revision, CancellationToken cancellation)
+    {
+        try
+        {
+            if (_mayRead)
+            {
+                var count = new RangeRequest { Key = _key, Revision = revision, CountOnly = true };
+                await _client.CallAsync(
+                    (calls, options) => new KV.KVClient(calls).RangeAsync(count, options.WithHeaders([.. _headers])),
+                    isRead: true, cancellation, s_timeout).ConfigureAwait(false);
+            }
+
+            return false;
+        }
+        catch (EtcdException error)
+        {
+            _mayRead = error.Code
+                is not (StatusCode.Unauthenticated or StatusCode.PermissionDenied or StatusCode.InvalidArgument);
+            return error.Kind == EtcdErrorKind.Compacted;
+        }
     }
 
     /// <summary>

@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Proxy.Metrics;
@@ -9,11 +8,9 @@ namespace Quorate.Proxy.Watching;
 /// <summary>The shared watches, by the client's auth token and by request. It is thread-safe.</summary>
 internal sealed class SharedWatches(ProxyMetrics metrics)
 {
-    private const int ProgressRequestsPerSecond = 50;
-    private const int ShortestProgressSeconds = 4;
-
     private readonly Lock _lock = new();
     private readonly Dictionary<(string Caller, ByteString Request), SharedWatch> _watches = [];
+    private long _created;
 
     public WatchMemoryCharges Charges { get; } = new();
 
@@ -21,7 +18,22 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
 
     public ProgressSupport Progress => field ??= new ProgressSupport(Time);
 
+    /// <summary>The owner runs these rounds.</summary>
+    public ProgressRounds Rounds => field ??= new ProgressRounds(IsAnyOvertakenAsync);
+
     public CatchUpSlots Slots { get; init; } = new(CatchUpSlots.CountFor(MemoryBudget.DefaultLimit), TimeProvider.System);
+
+    /// <summary>The lowest revision at which a shared watch would resume now; 0 if there is none.</summary>
+    public long OldestResumeRevision
+    {
+        get
+        {
+            lock (_lock)
+            {
+                return _watches.Values.Select(watch => watch.ResumeRevision).DefaultIfEmpty().Min();
+            }
+        }
+    }
 
     /// <summary>
     /// Returns the key under which watchers can share a watch: the client's auth token, and the parts of the request that must be
@@ -43,8 +55,10 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
             {
                 WatchCreateRequest request = Comparable(wanted);
                 request.StartRevision = watcher.Next;
-                _watches[key] = watch = new SharedWatch(stream, request, metrics, Time, ProgressInterval,
-                    ended => Remove(key, ended));
+                _watches[key] = watch = new SharedWatch(stream, request, metrics, Time, Rounds, ended => Remove(key, ended))
+                {
+                    Number = ++_created,
+                };
             }
 
             return watch.TryAdd(watcher) ? watch : null;
@@ -66,17 +80,18 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
     }
 
     /// <summary>
-    /// Returns how often each shared watch requests progress, which keeps an idle one from resuming in compacted history after
-    /// its member has failed. Together they stay within a fixed rate, so that idle ranges cost the same however many there are.
-    /// Those of one second leave together, because a wake-up for each would cost three times as much.
+    /// Returns whether the watch that is furthest behind would resume in compacted history. A compaction is the same for all
+    /// users, so the newest watch asks, whose token is the least likely to have expired.
     /// </summary>
-    public TimeSpan ProgressInterval()
+    private Task<bool> IsAnyOvertakenAsync(CancellationToken cancellation)
     {
+        SharedWatch? newest;
         lock (_lock)
         {
-            double seconds = Math.Max(ShortestProgressSeconds, (double)_watches.Count / ProgressRequestsPerSecond);
-            return Time.Coalesce(TimeSpan.FromSeconds(seconds));
+            newest = _watches.Values.MaxBy(watch => watch.Number);
         }
+
+        return newest?.IsCompactedAsync(OldestResumeRevision, cancellation) ?? Task.FromResult(false);
     }
 
     private void Remove((string, ByteString) key, SharedWatch ended)
