@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Buffers.Binary;
 using Quorate.Protocol.Wire;
 using Quorate.Storage.Files;
@@ -189,17 +188,10 @@ internal sealed class WalSegmentReader(IFile file, bool isLast, uint checksum, l
     private long? FindLaterBatch(int searched)
     {
         int length = (int)Math.Clamp(_length - Offset - FrameHeader, 0, searched);
-        byte[] buffer = ArrayPool<byte>.Shared.Rent(length);
-        try
-        {
-            return FindBatch(buffer.AsMemory(0, ReadFile(Offset + FrameHeader, buffer.AsSpan(0, length)))) is { } found
-                ? Offset + found
-                : null;
-        }
-        finally
-        {
-            ArrayPool<byte>.Shared.Return(buffer);
-        }
+
+        // Only a start needs this buffer, so a pool would keep it for nothing.
+        byte[] buffer = GC.AllocateUninitializedArray<byte>(length);
+        return Offset + FindBatch(buffer.AsMemory(0, ReadFile(Offset + FrameHeader, buffer)));
     }
 
     private static int? FindBatch(ReadOnlyMemory<byte> rest)
