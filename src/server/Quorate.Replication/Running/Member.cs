@@ -125,8 +125,8 @@ internal sealed class Member : IPeerHandler, IAsyncDisposable
     /// </summary>
     public bool KnowsMembersOf34 => Cluster.IsAtLeast(4) ? Cluster.HasMembersOf34 : _local.HasSeenPeerOf34;
 
-    /// <inheritdoc cref="PeerVersions.AnyRuns34Async"/>
-    public Task<bool> HasPeerOf34Async() => new PeerVersions(_local).AnyRuns34Async();
+    /// <inheritdoc cref="PeerVersions.MayEndDowngradeAsync"/>
+    public Task<bool> MayEndDowngradeAsync() => new PeerVersions(_local).MayEndDowngradeAsync();
 
     /// <summary>
     /// Completes when the member may serve clients, which is not before it has published its name and client URLs.

@@ -53,25 +53,51 @@ public sealed class MixedRefusalTests
     }
 
     [Fact]
-    public async Task A_downgrade_cannot_be_cancelled_once_a_member_runs_3_4()
+    public async Task A_downgrade_to_3_4_ends_only_when_no_member_may_run_Go_etcd_3_4()
     {
-        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd], "--compat-version=3.5");
+        await using TestCluster cluster =
+            await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd], "--compat-version=3.5");
         await cluster.VersionDecidedAsync();
-        Ctl ctl = Ctl.To(cluster.Members[0]) with { Options = ["--command-timeout=1m"] };
-        ClusterMember lowered = cluster.Members[1];
-        await ctl.RunAsync("downgrade", "enable", "3.4");
+        (ClusterMember first, ClusterMember last) = (cluster.Members[0], cluster.Members[2]);
+        Ctl ctl = Ctl.To(first) with { Options = ["--command-timeout=1m"] };
         using var http = new HttpClient();
-        await Eventually.HoldsAsync(async () => (await http.GetStringAsync($"{lowered.Host.ClientUrl}/version"))
-            .Contains("\"etcdcluster\":\"3.4", StringComparison.Ordinal), () => lowered.Program!.Output);
+        await ctl.RunAsync("downgrade", "enable", "3.4");
+        foreach (ClusterMember member in cluster.Members)
+        {
+            await Eventually.HoldsAsync(async () => (await http.GetStringAsync($"{member.Host.ClientUrl}/version"))
+                .Contains("\"etcdcluster\":\"3.4", StringComparison.Ordinal), () => member.Program!.Output);
+        }
 
-        // A defragmentation commits the database, so that it has the lower version after the kill.
-        await Ctl.To(lowered).RunAsync("defrag", "--command-timeout=1m");
-        await lowered.KillAsync();
-        lowered.ExtraArguments.Add("--compat-version=3.4");
-        lowered.Restart();
+        await last.Program!.StopAsync();
+        await CancelIsRefusedAsync();
+        foreach (ClusterMember member in cluster.Members[..2])
+        {
+            await member.Program!.StopAsync();
+            member.ExtraArguments.AddRange(["--compat-version=3.4", "--downgrade-check-time=100ms"]);
+            member.Restart();
+        }
+
+        await ctl.UntilAsync(_ => true, "put", "key", "value");
+        last.ExtraArguments.Clear();
+        last.Executable = GoEtcd.All.First(go => go.Minor == "3.4").Etcd;
+        last.Restart();
         await cluster.HealthyAsync();
+        await CancelIsRefusedAsync();
+        await Ctl.To(last).UntilAsync(_ => true, "put", "key", "value");
+        Assert.Equal("true", await http.GetStringAsync($"{first.Host.PeerUrl}/downgrade/enabled"));
 
-        Assert.Contains("a member runs etcd 3.4", (await ctl.TryAsync("downgrade", "cancel")).Error, StringComparison.Ordinal);
+        await last.Program!.StopAsync();
+        last.ExtraArguments.Add("--compat-version=3.4");
+        last.Executable = Programs.Etcd;
+        last.Restart();
+        await Eventually.HoldsAsync(async () => await http.GetStringAsync($"{first.Host.PeerUrl}/downgrade/enabled") == "false");
+
+        async Task CancelIsRefusedAsync()
+        {
+            await ctl.UntilAsync(_ => true, "get", "key");
+            Assert.Contains("a member runs Go etcd 3.4 or does not answer", (await ctl.TryAsync("downgrade", "cancel")).Error,
+                StringComparison.Ordinal);
+        }
     }
 
     private static async Task RefusesAsync(ClusterMember member, string reason, string remedy)

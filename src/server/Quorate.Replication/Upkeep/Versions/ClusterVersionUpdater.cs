@@ -40,7 +40,7 @@ internal sealed class ClusterVersionUpdater(MemberContext local, Proposer propos
 
         if (view.DowngradeTarget is { } target && target == view.Version)
         {
-            if (servers.All(server => server == target))
+            if (servers.All(server => server == target) && await _versions.MayEndDowngradeAsync().ConfigureAwait(false))
             {
                 var end = new DowngradeInfoSetRequest { Enabled = false };
                 await proposer.TryProposeAsync(new InternalRaftRequest { DowngradeInfoSet = end }).ConfigureAwait(false);

@@ -33,11 +33,18 @@ internal sealed class PeerVersions(MemberContext local)
     }
 
     /// <summary>Returns the versions of all other members; null for each one that does not answer.</summary>
-    public Task<PeerVersion?[]> GetAllAsync(ClusterView view) =>
-        Task.WhenAll(view.Sorted.Where(peer => peer.Id != local.Id).Select(AskAsync));
+    public Task<PeerVersion?[]> GetAllAsync(ClusterView view) => Task.WhenAll(OthersOf(view).Select(AskAsync));
 
-    /// <summary>Whether another member answers now that it runs etcd 3.4 or earlier.</summary>
-    public async Task<bool> AnyRuns34Async() => (await GetAllAsync(local.Cluster).ConfigureAwait(false)).Any(Is34);
+    /// <summary>
+    /// Whether every other member can apply the entry that ends a downgrade. Go etcd 3.4 crashes at it, again at each start
+    /// (spec 04 §1). Once the cluster version is 3.4, a member that does not answer may be down to be replaced by one.
+    /// </summary>
+    public async Task<bool> MayEndDowngradeAsync()
+    {
+        ClusterView view = local.Cluster;
+        return !view.HasMembersOf34
+            || (await Task.WhenAll(OthersOf(view).Select(KnowsDowngradesAsync)).ConfigureAwait(false)).All(knows => knows);
+    }
 
     public async Task<PeerVersion?> AskAsync(ClusterMember peer)
     {
@@ -59,4 +66,11 @@ internal sealed class PeerVersions(MemberContext local)
 
     private static bool Is34(PeerVersion? version) =>
         version is not null && EtcdVersion.ParseMinor(version.Server) is { Major: 3, Minor: < 5 };
+
+    private IEnumerable<ClusterMember> OthersOf(ClusterView view) => view.Sorted.Where(peer => peer.Id != local.Id);
+
+    /// <summary>Quorate applies every kind of entry, whichever version it announces.</summary>
+    private async Task<bool> KnowsDowngradesAsync(ClusterMember peer) =>
+        await AskAsync(peer).ConfigureAwait(false) is { } version
+        && (!Is34(version) || await local.AskAsync(peer, local.Ending).ConfigureAwait(false) is { IsOurs: true, RunsGo: false });
 }

@@ -247,11 +247,11 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
                 await services.Reads.BarrierAsync(context.CancellationToken).ConfigureAwait(false);
                 if (services.Member.Cluster.DowngradeTarget is not null)
                 {
-                    // A member of 3.4 would crash at this entry. The cluster version does not tell, because it falls first.
-                    if (services.Member.KnowsMembersOf34 && await services.Member.HasPeerOf34Async().ConfigureAwait(false))
+                    if (!await services.Member.MayEndDowngradeAsync().ConfigureAwait(false))
                     {
                         throw new EtcdException(StatusCode.FailedPrecondition,
-                            "etcdserver: cannot cancel the downgrade while a member runs etcd 3.4; upgrade that member first");
+                            "etcdserver: cannot cancel the downgrade while a member runs Go etcd 3.4 or does not answer; "
+                            + "start that member with a later version, or remove it");
                     }
 
                     await SetDowngradeAsync(new(), context).ConfigureAwait(false);
