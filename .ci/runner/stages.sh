@@ -27,8 +27,8 @@ declare -A awaited=([stress]=waiting)
 mapfile -t alone < <(git grep --untracked -lF 'typeof(RunsAlone)' tests | sed -E 's,.*/(.*)\.cs,*.\1,')
 
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1
-export RunAnalyzers=true # Release builds leave them out otherwise
 export DOTNET_TieredPGO=0 # compilers and tests end before profiling them pays
+export DOTNET_TC_CallCountThreshold=0x800 # and most of their methods run too rarely to repay a second compilation
 export DOTNET_EnableWriteXorExecute=0 # remapping pages slows down the JIT; native executables have none
 unset QUORATE_BIN QUORATE_INTEROP # they select tests
 simulator=tests/server/Quorate.Simulation/bin/Release/net11.0/Quorate.Simulation
@@ -54,10 +54,7 @@ stage_lint() {
 }
 
 stage_build() {
-  # The downloads overlap with the build. Should they fail, .ci/interop tries again and reports why.
-  if is_planned interop || is_planned stress; then timed "downloads for interop" .ci/interop --install >/dev/null 2>&1 & fi
-  check build dotnet build -c Release -v quiet
-  wait
+  RunAnalyzers=true check build dotnet build -c Release -v quiet # Release builds leave them out otherwise
 }
 
 stage_unit() {
@@ -75,7 +72,10 @@ stage_fuzzing() {
 }
 
 stage_native() {
+  # Publishing often leaves a processor idle, which the downloads use. Should they fail, .ci/interop tries again and reports why.
+  if is_planned interop || is_planned stress; then timed "downloads for interop" .ci/interop --install >/dev/null 2>&1 & fi
   check publish ./publish.sh artifacts/bin
+  wait
   has_failed native || check smoke .ci/smoke artifacts/bin
 }
 
