@@ -70,6 +70,16 @@ public sealed class MixedRefusalTests
 
         await last.Program!.StopAsync();
         await CancelIsRefusedAsync();
+        last.ExtraArguments.Clear();
+        last.Executable = GoEtcd.All.First(go => go.Minor == "3.4").Etcd;
+        last.Restart();
+        await cluster.HealthyAsync();
+        await CancelIsRefusedAsync();
+
+        // The Go member does not stand for election in time, so a Quorate member leads when all have the target version.
+        await last.Program!.StopAsync();
+        last.ExtraArguments.Add("--election-timeout=50000");
+        last.Restart();
         foreach (ClusterMember member in cluster.Members[..2])
         {
             await member.Program!.StopAsync();
@@ -77,16 +87,12 @@ public sealed class MixedRefusalTests
             member.Restart();
         }
 
-        await ctl.UntilAsync(_ => true, "put", "key", "value");
-        last.ExtraArguments.Clear();
-        last.Executable = GoEtcd.All.First(go => go.Minor == "3.4").Etcd;
-        last.Restart();
         await cluster.HealthyAsync();
-        await CancelIsRefusedAsync();
         await Ctl.To(last).UntilAsync(_ => true, "put", "key", "value");
         Assert.Equal("true", await http.GetStringAsync($"{first.Host.PeerUrl}/downgrade/enabled"));
 
         await last.Program!.StopAsync();
+        last.ExtraArguments.Clear();
         last.ExtraArguments.Add("--compat-version=3.4");
         last.Executable = Programs.Etcd;
         last.Restart();
