@@ -19,32 +19,28 @@ public sealed class ProgressRoundTests : IAsyncLifetime
     private readonly CancellationTokenSource _ending = new();
     private readonly Store _store = new();
     private readonly SharedWatches _shared = new(new ProxyMetrics());
-    private readonly Call _call = new();
+    private readonly List<(ClientWatchStream Stream, Task Running)> _streams = [];
     private FakeServer _server = null!;
     private EtcdClient _client = null!;
-    private ClientWatchStream _stream = null!;
-    private Task _running = null!;
+    private int _ranges;
 
     public async ValueTask InitializeAsync()
     {
         _server = await FakeServer.StartAsync(new Watches(_store), new Reads(_store));
         _client = Patient.Client(_server.Endpoint);
-        _stream = new ClientWatchStream(_client, _shared, new() { { "token", "ann" } }, "ann", new Accounts(1 << 30).Create());
-        _running = _stream.RunAsync(_call, _call, _ending.Token);
-        for (int range = 0; range < Ranges; range++)
-        {
-            _call.Requests.Writer.TryWrite(new() { CreateRequest = new() { Key = ByteString.CopyFromUtf8($"{range}") } });
-        }
-
-        await Eventually.HoldsAsync(() => _call.Events == Ranges && _shared.Rounds.Waiting == Ranges);
+        await WatchAsync("ann", Ranges);
         _store.Revision = 100;
     }
 
     public async ValueTask DisposeAsync()
     {
         await _ending.CancelAsync();
-        await _running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        _stream.Dispose();
+        foreach ((ClientWatchStream stream, Task running) in _streams)
+        {
+            await running.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            stream.Dispose();
+        }
+
         await _client.DisposeAsync();
         await _server.DisposeAsync();
         _ending.Dispose();
@@ -71,29 +67,56 @@ public sealed class ProgressRoundTests : IAsyncLifetime
         await Eventually.HoldsAsync(() => _shared.OldestResumeRevision == 101);
         await RunRoundAsync(expected: Turns);
 
-        Assert.Equal([(3, "ann"), (3, "ann"), (101, "ann")], _store.Reads);
+        Assert.Equal([(2, "ann"), (2, "ann"), (100, "ann")], _store.Reads);
     }
 
     [Theory]
     [InlineData(StatusCode.Unauthenticated, "etcdserver: invalid auth token", 1)]
     [InlineData(StatusCode.PermissionDenied, "etcdserver: permission denied", 1)]
-    [InlineData(StatusCode.OutOfRange, "etcdserver: mvcc: required revision is a future revision", 2)]
-    public async Task A_failed_check_for_a_compaction_stops_no_round_and_a_refused_one_is_not_repeated(StatusCode code,
+    [InlineData(StatusCode.Internal, "a broken proxy", 2)]
+    public async Task All_ranges_ask_if_the_check_for_a_compaction_fails_and_a_refused_token_is_not_used_again(StatusCode code,
         string message, int reads)
     {
-        _store.Failure = new Status(code, message);
+        _store.Failure = ("ann", new Status(code, message));
 
-        await RunRoundAsync(expected: Turns);
-        await RunRoundAsync(expected: Turns);
+        await RunRoundAsync(expected: Ranges);
+        await RunRoundAsync(expected: Ranges);
 
         Assert.Equal(reads, _store.Reads.Count);
+    }
+
+    [Fact]
+    public async Task An_older_token_serves_when_the_newest_is_refused()
+    {
+        _store.Failure = ("bob", new Status(StatusCode.Unauthenticated, "etcdserver: invalid auth token"));
+        _store.Revision = 1;
+        await WatchAsync("bob", ranges: 2);
+
+        await RunRoundAsync(expected: Ranges + 2);
+        await RunRoundAsync(expected: Turns);
+
+        Assert.Equal(["bob", "ann"], _store.Reads.Select(read => read.Token));
+    }
+
+    private async Task WatchAsync(string token, int ranges)
+    {
+        var call = new Call();
+        var stream = new ClientWatchStream(_client, _shared, new() { { "token", token } }, token, new Accounts(1 << 30).Create());
+        _streams.Add((stream, stream.RunAsync(call, call, _ending.Token)));
+        for (int range = 0; range < ranges; range++)
+        {
+            call.Requests.Writer.TryWrite(new() { CreateRequest = new() { Key = ByteString.CopyFromUtf8($"{token}/{range}") } });
+        }
+
+        _ranges += ranges;
+        await Eventually.HoldsAsync(() => call.Events == ranges && _shared.Rounds.Waiting == _ranges);
     }
 
     private async Task RunRoundAsync(int expected)
     {
         int total = _store.Asked.Values.Sum() + expected;
         await _shared.Rounds.RunRoundAsync(_ending.Token);
-        await Eventually.HoldsAsync(() => _store.Asked.Values.Sum() >= total && _shared.Rounds.Waiting == Ranges);
+        await Eventually.HoldsAsync(() => _store.Asked.Values.Sum() >= total && _shared.Rounds.Waiting == _ranges);
         Assert.Equal(total, _store.Asked.Values.Sum());
     }
 
@@ -103,7 +126,7 @@ public sealed class ProgressRoundTests : IAsyncLifetime
 
         public long Compacted { get; set; }
 
-        public Status? Failure { get; set; }
+        public (string Token, Status Status)? Failure { get; set; }
 
         /// <summary>The progress requests of the shared watches, by key.</summary>
         public ConcurrentDictionary<ByteString, int> Asked { get; } = [];
@@ -141,10 +164,11 @@ public sealed class ProgressRoundTests : IAsyncLifetime
     {
         public override Task<RangeResponse> Range(RangeRequest request, ServerCallContext context)
         {
-            store.Reads.Enqueue((request.Revision, context.RequestHeaders.GetValue("token")));
-            if (store.Failure is { } failure)
+            string? token = context.RequestHeaders.GetValue("token");
+            store.Reads.Enqueue((request.Revision, token));
+            if (store.Failure is { } failure && failure.Token == token)
             {
-                throw new RpcException(failure);
+                throw new RpcException(failure.Status);
             }
 
             return request.Revision < store.Compacted

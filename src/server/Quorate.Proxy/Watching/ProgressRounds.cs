@@ -4,11 +4,11 @@ namespace Quorate.Proxy.Watching;
 
 /// <summary>
 /// Decides when the shared watches request progress, which keeps an idle one from resuming in compacted history after its member
-/// has failed. They take turns, so that idle ranges cost the same however many there are. If a compaction overtakes one of them,
-/// all ask in each round until that is made up. It is thread-safe.
+/// has failed. They take turns, so that idle ranges cost the same however many there are, but only while it is certain that no
+/// compaction has overtaken one of them. In doubt, all ask. It is thread-safe.
 /// </summary>
-/// <param name="isOvertaken">Returns whether some shared watch would now resume in compacted history.</param>
-internal sealed class ProgressRounds(Func<CancellationToken, Task<bool>> isOvertaken)
+/// <param name="canAllResume">Returns true only if no shared watch would now resume in compacted history.</param>
+internal sealed class ProgressRounds(Func<CancellationToken, Task<bool>> canAllResume)
 {
     public const int TurnsPerRound = 200;
 
@@ -55,7 +55,7 @@ internal sealed class ProgressRounds(Func<CancellationToken, Task<bool>> isOvert
     /// <summary>Gives a turn to the watches that have waited longest, or to all.</summary>
     public async Task RunRoundAsync(CancellationToken cancellation)
     {
-        bool allAreDue = Waiting <= TurnsPerRound || await isOvertaken(cancellation).ConfigureAwait(false);
+        bool allAreDue = Waiting <= TurnsPerRound || !await canAllResume(cancellation).ConfigureAwait(false);
         lock (_lock)
         {
             foreach (TaskCompletionSource turn in allAreDue ? _waiting : _waiting.Take(TurnsPerRound))

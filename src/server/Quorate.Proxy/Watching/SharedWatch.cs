@@ -1,5 +1,4 @@
 using Google.Protobuf;
-using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.Fairness;
@@ -52,7 +51,6 @@ internal sealed class SharedWatch
     private long _delivered;
     private bool _hasStarted;
     private bool _hasEnded;
-    private bool _mayRead = true;
 
     /// <param name="request">The request, including the start revision.</param>
     /// <param name="first">
@@ -80,30 +78,17 @@ internal sealed class SharedWatch
     /// <inheritdoc cref="WatchReader.ResumeRevision"/>
     public long ResumeRevision => _reader.ResumeRevision;
 
-    /// <summary>
-    /// Returns whether a member says that a revision is compacted. It counts the first key of this watch, with the watch's token.
-    /// After a refusal it does not ask again, because members log each one.
-    /// </summary>
-    public async Task<bool> IsCompactedAsync(long revision, CancellationToken cancellation)
-    {
-        try
-        {
-            if (_mayRead)
-            {
-                var count = new RangeRequest { Key = _key, Revision = revision, CountOnly = true };
-                await _client.CallAsync(
-                    (calls, options) => new KV.KVClient(calls).RangeAsync(count, options.WithHeaders([.. _headers])),
-                    isRead: true, cancellation, s_timeout).ConfigureAwait(false);
-            }
+    /// <summary>Whether a member has refused a read with the token of this watch.</summary>
+    public bool IsTokenRefused { get; set; }
 
-            return false;
-        }
-        catch (EtcdException error)
-        {
-            _mayRead = error.Code
-                is not (StatusCode.Unauthenticated or StatusCode.PermissionDenied or StatusCode.InvalidArgument);
-            return error.Kind == EtcdErrorKind.Compacted;
-        }
+    /// <summary>Counts the first key of this watch at a revision, with the watch's token.</summary>
+    /// <exception cref="EtcdException">The revision is compacted, the token is refused, or no member answers.</exception>
+    public Task ReadAtAsync(long revision, CancellationToken cancellation)
+    {
+        var count = new RangeRequest { Key = _key, Revision = revision, CountOnly = true };
+        return _client.CallAsync(
+            (calls, options) => new KV.KVClient(calls).RangeAsync(count, options.WithHeaders([.. _headers])),
+            isRead: true, cancellation, s_timeout);
     }
 
     /// <summary>

@@ -1,4 +1,5 @@
 using Google.Protobuf;
+using Grpc.Core;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Proxy.Metrics;
@@ -19,7 +20,7 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
     public ProgressSupport Progress => field ??= new ProgressSupport(Time);
 
     /// <summary>The owner runs these rounds.</summary>
-    public ProgressRounds Rounds => field ??= new ProgressRounds(IsAnyOvertakenAsync);
+    public ProgressRounds Rounds => field ??= new ProgressRounds(CanAllResumeAsync);
 
     public CatchUpSlots Slots { get; init; } = new(CatchUpSlots.CountFor(MemoryBudget.DefaultLimit), TimeProvider.System);
 
@@ -80,18 +81,55 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
     }
 
     /// <summary>
-    /// Returns whether the watch that is furthest behind would resume in compacted history. A compaction is the same for all
-    /// users, so the newest watch asks, whose token is the least likely to have expired.
+    /// Returns whether a member confirms that it has the history from which the watch that is furthest behind would resume. A
+    /// compaction is the same for all users, so the newest watch asks, whose token is the least likely to have expired. A refused
+    /// token is not used again, because members log each refusal.
     /// </summary>
-    private Task<bool> IsAnyOvertakenAsync(CancellationToken cancellation)
+    private async Task<bool> CanAllResumeAsync(CancellationToken cancellation)
     {
-        SharedWatch? newest;
+        (string caller, SharedWatch? reader) = ("", null);
         lock (_lock)
         {
-            newest = _watches.Values.MaxBy(watch => watch.Number);
+            foreach (((string token, _), SharedWatch watch) in _watches)
+            {
+                if (!watch.IsTokenRefused && watch.Number > (reader?.Number ?? 0))
+                {
+                    (caller, reader) = (token, watch);
+                }
+            }
         }
 
-        return newest?.IsCompactedAsync(OldestResumeRevision, cancellation) ?? Task.FromResult(false);
+        if (reader is null)
+        {
+            return false;
+        }
+
+        try
+        {
+            // The revision at which a watch resumes may not exist yet, but the one before does.
+            await reader.ReadAtAsync(OldestResumeRevision - 1, cancellation).ConfigureAwait(false);
+            return true;
+        }
+        catch (EtcdException error)
+        {
+            if (error.Code is StatusCode.Unauthenticated or StatusCode.PermissionDenied or StatusCode.InvalidArgument)
+            {
+                NoteRefusal(caller);
+            }
+
+            return false;
+        }
+    }
+
+    private void NoteRefusal(string caller)
+    {
+        lock (_lock)
+        {
+            foreach (((string token, _), SharedWatch watch) in _watches)
+            {
+                watch.IsTokenRefused |= token == caller;
+            }
+        }
     }
 
     private void Remove((string, ByteString) key, SharedWatch ended)
