@@ -1,5 +1,4 @@
 using System.Collections.Concurrent;
-using System.Threading.Channels;
 using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Client;
@@ -100,7 +99,7 @@ public sealed class ProgressRoundTests : IAsyncLifetime
 
     private async Task WatchAsync(string token, int ranges)
     {
-        var call = new Call();
+        var call = new ScriptedCall();
         var stream = new ClientWatchStream(_client, _shared, new() { { "token", token } }, token, new Accounts(1 << 30).Create());
         _streams.Add((stream, stream.RunAsync(call, call, _ending.Token)));
         for (int range = 0; range < ranges; range++)
@@ -108,8 +107,13 @@ public sealed class ProgressRoundTests : IAsyncLifetime
             call.Requests.Writer.TryWrite(new() { CreateRequest = new() { Key = ByteString.CopyFromUtf8($"{token}/{range}") } });
         }
 
+        for (int events = 0; events < ranges;)
+        {
+            events += (await call.Responses.Reader.ReadAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1))).Events.Count;
+        }
+
         _ranges += ranges;
-        await Eventually.HoldsAsync(() => call.Events == ranges && _shared.Rounds.Waiting == _ranges);
+        await Eventually.HoldsAsync(() => _shared.Rounds.Waiting == _ranges);
     }
 
     private async Task RunRoundAsync(int expected)
@@ -174,33 +178,6 @@ public sealed class ProgressRoundTests : IAsyncLifetime
             return request.Revision < store.Compacted
                 ? throw new RpcException(new Status(StatusCode.OutOfRange, EtcdErrors.Compacted.Message))
                 : Task.FromResult(new RangeResponse { Header = store.Header });
-        }
-    }
-
-    private sealed class Call : IAsyncStreamReader<WatchRequest>, IServerStreamWriter<WatchResponse>
-    {
-        private int _events;
-
-        public int Events => Volatile.Read(ref _events);
-
-        public Channel<WatchRequest> Requests { get; } = Channel.CreateUnbounded<WatchRequest>();
-
-        public WatchRequest Current { get; private set; } = new();
-
-        public WriteOptions? WriteOptions { get; set; }
-
-        public async Task<bool> MoveNext(CancellationToken cancellationToken)
-        {
-            Current = await Requests.Reader.ReadAsync(cancellationToken);
-            return true;
-        }
-
-        public Task WriteAsync(WatchResponse message) => WriteAsync(message, CancellationToken.None);
-
-        public Task WriteAsync(WatchResponse message, CancellationToken cancellationToken)
-        {
-            Interlocked.Add(ref _events, message.Events.Count);
-            return Task.CompletedTask;
         }
     }
 }

@@ -7,11 +7,14 @@ using Quorate.Proxy.Metrics;
 namespace Quorate.Proxy.Watching;
 
 /// <summary>The shared watches, by the client's auth token and by request. It is thread-safe.</summary>
-internal sealed class SharedWatches(ProxyMetrics metrics)
+internal sealed class SharedWatches
 {
     private readonly Lock _lock = new();
     private readonly Dictionary<(string Caller, ByteString Request), SharedWatch> _watches = [];
+    private readonly ProxyMetrics _metrics;
     private long _created;
+
+    public SharedWatches(ProxyMetrics metrics) => (_metrics, Rounds) = (metrics, new ProgressRounds(CanAllResumeAsync));
 
     public WatchMemoryCharges Charges { get; } = new();
 
@@ -20,7 +23,7 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
     public ProgressSupport Progress => field ??= new ProgressSupport(Time);
 
     /// <summary>The owner runs these rounds.</summary>
-    public ProgressRounds Rounds => field ??= new ProgressRounds(CanAllResumeAsync);
+    public ProgressRounds Rounds { get; }
 
     public CatchUpSlots Slots { get; init; } = new(CatchUpSlots.CountFor(MemoryBudget.DefaultLimit), TimeProvider.System);
 
@@ -56,7 +59,7 @@ internal sealed class SharedWatches(ProxyMetrics metrics)
             {
                 WatchCreateRequest request = Comparable(wanted);
                 request.StartRevision = watcher.Next;
-                _watches[key] = watch = new SharedWatch(stream, request, metrics, Time, Rounds, ended => Remove(key, ended))
+                _watches[key] = watch = new SharedWatch(stream, request, _metrics, Time, Rounds, ended => Remove(key, ended))
                 {
                     Number = ++_created,
                 };
