@@ -239,7 +239,7 @@ internal sealed class HttpListeners(BoundSockets sockets, Supervisor supervisor,
                     }
 
                     return kind == ListenerKind.Interim && side == PortProtocol.Http2
-                        ? Http2Refusal.SendAsync(connection)
+                        ? Http2Refusal.SendAsync(connection, TimeProvider.System)
                         : next(connection);
                 });
                 if (side == PortProtocol.Tls)

@@ -64,11 +64,18 @@ public sealed class RemovalNoticeTests : IDisposable
         using HttpResponseMessage ready = await _http.GetAsync($"{server.ClientUrls[0]}/readyz");
         Assert.Equal((HttpStatusCode.ServiceUnavailable, "this member was removed from its cluster\n"),
             (ready.StatusCode, await ready.Content.ReadAsStringAsync()));
-        Assert.Equal(14, Failure(() => new KV.KVClient(channel).Range(new() { Key = Bytes("a"), Serializable = true })).Code);
+        var url = new Uri(server.ClientUrls[0]);
+        using (var grpc = new TcpClient(url.Host, url.Port))
+        {
+            // The first frame is a GOAWAY with REFUSED_STREAM, which gRPC clients report as UNAVAILABLE.
+            byte[] frame = new byte[17];
+            await grpc.GetStream().WriteAsync("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray());
+            await grpc.GetStream().ReadExactlyAsync(frame);
+            Assert.Equal((7, 7), (frame[3], frame[^1]));
+        }
 
         await server.StopAsync();
         using var late = new TcpClient();
-        var url = new Uri(server.ClientUrls[0]);
         await Assert.ThrowsAsync<SocketException>(() => late.ConnectAsync(url.Host, url.Port));
     }
 

@@ -1,0 +1,46 @@
+using System.Buffers;
+using System.IO.Pipelines;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Time.Testing;
+using Quorate.Http.Listening;
+
+namespace Quorate.Http.Tests;
+
+/// <summary>When a member that serves no clients refuses an HTTP/2 connection.</summary>
+public sealed class Http2RefusalTests
+{
+    /// <summary>The preface, and SETTINGS with one entry.</summary>
+    private static readonly byte[] s_opening =
+        [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, 0, 0, 6, 4, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0];
+
+    private readonly Pipe _requests = new(), _responses = new();
+    private readonly FakeTimeProvider _time = new();
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task The_refusal_follows_the_first_request_or_a_short_wait_for_one(bool sendsRequest)
+    {
+        await _requests.Writer.WriteAsync(s_opening);
+        await using var connection = new DefaultConnectionContext { Transport = new Duplex(_requests.Reader, _responses.Writer) };
+
+        Task refusing = Http2Refusal.SendAsync(connection, _time);
+
+        Assert.False(_responses.Reader.TryRead(out _));
+        if (sendsRequest)
+        {
+            await _requests.Writer.WriteAsync(new byte[] { 0, 0, 1, 1, 4, 0, 0, 0, 1, 0x83 });
+        }
+        else
+        {
+            _time.Advance(Http2Refusal.RequestWait);
+        }
+
+        ReadResult refusal = await _responses.Reader.ReadAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1));
+        Assert.Equal("0000080700000000000000000000000007", Convert.ToHexString(refusal.Buffer.ToArray()));
+        await _requests.Writer.CompleteAsync();
+        await refusing;
+    }
+
+    private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;
+}
