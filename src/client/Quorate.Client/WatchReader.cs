@@ -93,13 +93,13 @@ internal sealed class WatchReader : IDisposable
     public WatchPurpose? Purpose { get; init; }
 
     /// <summary>
-    /// Waits until a watch without a <see cref="Purpose"/> should request its next progress report; null for no requests. It then
-    /// resumes at most two such waits in the past, however long it has been idle.
+    /// How often a watch without a <see cref="Purpose"/> requests a progress report by itself; null for never. It then resumes
+    /// at most two intervals in the past, however long it has been idle.
     /// </summary>
-    public Func<CancellationToken, Task>? AwaitProgressTurn { get; init; }
+    public TimeSpan? ProgressInterval { get; init; }
 
-    /// <summary>The revision at which a watch without a <see cref="Purpose"/> would resume now. Any thread may read it.</summary>
-    public long ResumeRevision => Math.Max(Volatile.Read(ref _next), _progress?.Reached?.Revision + 1 ?? 0);
+    /// <summary>The watches whose progress requests may stand in for this one's; null for none.</summary>
+    public ProgressGroup? ProgressGroup { get; init; }
 
     public StreamGroup Group { get; set; } = StreamGroup.Settled;
 
@@ -219,7 +219,7 @@ internal sealed class WatchReader : IDisposable
     public Task RequestProgressAsync()
     {
         _progress?.NoteReaderRequest();
-        return SendProgressRequestAsync();
+        return SendAsync(new WatchProgressRequest());
     }
 
     public void Dispose()
@@ -232,15 +232,14 @@ internal sealed class WatchReader : IDisposable
         }
     }
 
-    private async Task SendProgressRequestAsync()
+    private async Task SendAsync(WatchProgressRequest request)
     {
         await _writing.WaitAsync(CancellationToken.None).ConfigureAwait(false);
         try
         {
             if (_stream is { } stream)
             {
-                await stream.SendAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() },
-                    _cancellation).ConfigureAwait(false);
+                await stream.SendAsync(new WatchRequest { ProgressRequest = request }, _cancellation).ConfigureAwait(false);
             }
         }
         catch (Exception error) when (error is RpcException or OperationCanceledException)
@@ -279,10 +278,11 @@ internal sealed class WatchReader : IDisposable
     {
         WatchCreateRequest request = _wanted.Clone();
         request.StartRevision = _next;
-        if (AwaitProgressTurn is { } awaitTurn)
+        if (ProgressInterval is { } interval)
         {
-            _progress ??= new IdleWatchProgress(awaitTurn, SendProgressRequestAsync);
-            request.WatchId = IdleWatchProgress.WatchId;
+            _progress ??= new IdleWatchProgress(interval, _client.Options.TimeProvider, ProgressGroup,
+                () => Volatile.Read(ref _next), SendAsync);
+            request.WatchId = _progress.Id;
         }
 
         _subscription = Purpose is not { } purpose ? null : new WatchSubscription(_client.Watches, route, purpose, _failures)
@@ -363,7 +363,7 @@ internal sealed class WatchReader : IDisposable
             return null;
         }
 
-        if (_progress is not null && response.WatchId == IdleWatchProgress.WatchId)
+        if (_progress is not null && response.WatchId == _progress.Id)
         {
             response.WatchId = _wanted.WatchId;
         }
@@ -509,6 +509,7 @@ internal sealed class WatchReader : IDisposable
         string failure = cause is RpcException ? CallFailure.Reason(cause) : cause?.Message ?? "the stream ended";
         if (cause is RpcException error)
         {
+            ProgressGroup?.NoteFailure(error);
             if (!TryReauthenticate(error.Status.Detail) && !MayResume(error))
             {
                 EtcdException refusal = CallFailure.Translate(error);

@@ -20,7 +20,7 @@ public sealed class IdleWatchProgressTests
         await using EtcdClient client = Patient.Client(server.Endpoint);
         using var reader = new WatchReader(client, new WatchCreateRequest(), TestContext.Current.CancellationToken)
         {
-            AwaitProgressTurn = cancellation => Task.Delay(5, cancellation),
+            ProgressInterval = TimeSpan.FromMilliseconds(5),
         };
 
         for (WatchResponse response; !(response = await reader.ReadAsync()).Canceled;)

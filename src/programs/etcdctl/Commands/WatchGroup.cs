@@ -31,7 +31,7 @@ internal sealed class WatchGroup(EtcdClient client) : IAsyncDisposable
         {
             NeedsLeader = true,
             ReportsCreation = true,
-            AwaitProgressTurn = cancellation => Task.Delay(TimeSpan.FromSeconds(2), client.Options.TimeProvider, cancellation),
+            ProgressInterval = TimeSpan.FromSeconds(2),
         };
         _readers.Add(reader);
         var created = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

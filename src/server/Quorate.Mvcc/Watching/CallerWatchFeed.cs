@@ -70,6 +70,9 @@ internal sealed class CallerWatchFeed
 
     public CatchUp CatchUp { get; }
 
+    /// <summary>The streams, including closed ones whose watchers are not removed yet. The feed's lock guards them.</summary>
+    public IReadOnlyCollection<WatchStream> Streams => _streams;
+
     /// <summary>The number of open streams. The hub's lock guards it.</summary>
     public int StreamCount { get; set; }
 

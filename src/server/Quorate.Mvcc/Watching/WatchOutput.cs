@@ -31,6 +31,9 @@ internal sealed record WatchOutput
     /// </summary>
     internal bool IsLive { get; init; }
 
+    /// <summary>Further fields of the response, already encoded.</summary>
+    internal byte[] Appendix { get; init; } = [];
+
     internal static WatchOutput Of(Watcher watcher, long revision, IReadOnlyList<WatchEvent> events) => new()
     {
         WatchId = watcher.Id,

@@ -224,11 +224,17 @@ internal sealed class WatchStream : IDisposable
     /// of all revisions so far. When its turn comes, each synced watcher has those events in the output queue, and the response
     /// is queued after them. A lagging watcher does not have them yet, so one such watcher suppresses the response.
     /// </remarks>
-    public void RequestProgress()
+    /// <param name="listsQuietWatches">Whether a <see cref="QuietWatchReport"/> precedes the response.</param>
+    public void RequestProgress(bool listsQuietWatches = false)
     {
         lock (_feed.Lock)
         {
             _progressRequests++;
+        }
+
+        if (listsQuietWatches)
+        {
+            _feed.Hub.PostAfterChanges(_feed, revision => QuietWatchReport.Queue(this, _feed.Streams, revision));
         }
 
         _feed.Hub.PostAfterChanges(_feed, AnswerProgress);

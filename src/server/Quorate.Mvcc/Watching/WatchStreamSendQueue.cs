@@ -107,9 +107,9 @@ internal sealed class WatchStreamSendQueue
     {
         if (!IsClosed)
         {
-            _memory.TryGrowTo(_ownBytes + Overhead);
+            _memory.TryGrowTo(_ownBytes + Overhead + answer.Appendix.Length);
             AnswerCount++;
-            Enqueue(new Entry(answer, null, Overhead, null));
+            Enqueue(new Entry(answer, null, Overhead + answer.Appendix.Length, null));
         }
     }
 
@@ -118,7 +118,7 @@ internal sealed class WatchStreamSendQueue
     /// </summary>
     public void OfferAnswer(WatchOutput answer)
     {
-        if (!IsClosed && _memory.TryGrowTo(_ownBytes + Overhead))
+        if (!IsClosed && _memory.TryGrowTo(_ownBytes + Overhead + answer.Appendix.Length))
         {
             AddAnswer(answer);
         }

@@ -46,7 +46,6 @@ internal sealed class ProxyServer : IAsyncDisposable
     private readonly ProxyMetrics _metrics = new();
     private readonly HeapPlan _heap = new();
     private readonly Accounts _accounts;
-    private readonly SharedWatches _watches;
     private readonly int _maxRequestBytes;
     private readonly Http2Server _http2;
     private Task _registering = Task.CompletedTask;
@@ -66,7 +65,6 @@ internal sealed class ProxyServer : IAsyncDisposable
         long limit = Math.Max(MemoryBudget.DefaultLimit / 2 * 3, 4L * (members.Options.MaxSendBytes ?? 0));
         var budget = new MemoryBudget(() => limit, TimeProvider.System, () => Math.Min(limit / 2, _heap.ShortCallRoom));
         _accounts = new Accounts(FairScheduler.Shared, budget) { Supervisor = Supervisor.ForProcess(log) };
-        _watches = new SharedWatches(_metrics);
         string prefix = options.Namespace;
         Keys = prefix.Length > 0 ? _client.InNamespace(prefix) : _client;
         _http = new ProxyHttpEndpoints(_client, Keys, _metrics, options.ServesDiagnostics);
@@ -113,7 +111,6 @@ internal sealed class ProxyServer : IAsyncDisposable
             }
 
             CancellationToken closing = server._closing.Token;
-            server.Supervisor.Run("watches", () => server._watches.Rounds.RunAsync(closing), closing);
             server._registering =
                 server.Supervisor.RunAsync("registration", () => server._registration.RunAsync(closing), closing);
             return server;
@@ -154,7 +151,7 @@ internal sealed class ProxyServer : IAsyncDisposable
         var leader = new RequireLeaderEnforcer(_client, Supervisor);
         var methods = new GrpcMethodTable(method => new ProxyCallObserver(method, _maxRequestBytes, log));
         KV.BindService(methods, new KvProxy(upstream, cache));
-        Watch.BindService(methods, new WatchProxy(upstream, _watches, leader));
+        Watch.BindService(methods, new WatchProxy(upstream, new SharedWatches(_metrics), leader));
         Lease.BindService(methods, new LeaseProxy(upstream, _renewing, cache, leader, Supervisor));
         Cluster.BindService(methods, new ClusterProxy(upstream, _registration));
         Health.BindService(methods, new HealthProxy());

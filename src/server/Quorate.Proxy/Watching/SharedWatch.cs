@@ -1,11 +1,10 @@
-using Google.Protobuf;
 using Quorate.Client;
 using Quorate.Client.Connections;
+using Quorate.Client.Watching;
 using Quorate.Fairness;
 using Quorate.Protocol;
 using Quorate.Proxy.Api;
 using Quorate.Proxy.Metrics;
-using Metadata = Grpc.Core.Metadata;
 
 namespace Quorate.Proxy.Watching;
 
@@ -32,9 +31,6 @@ internal sealed class SharedWatch
     private readonly Lock _lock = new();
     private readonly HashSet<Watcher> _watchers = [];
     private readonly CancellationTokenSource _ending = new();
-    private readonly EtcdClient _client;
-    private readonly Metadata _headers;
-    private readonly ByteString _key;
     private readonly ResponseMemory _memory;
     private readonly WatchReader _reader;
     private readonly TimeProvider _time;
@@ -58,37 +54,16 @@ internal sealed class SharedWatch
     /// stream's account.
     /// </param>
     public SharedWatch(ClientWatchStream first, WatchCreateRequest request, ProxyMetrics metrics, TimeProvider time,
-        ProgressRounds rounds, Action<SharedWatch> ended)
+        ProgressGroup progress, Action<SharedWatch> ended)
     {
         (_metrics, _time, _ended, _delivered) = (metrics, time, ended, request.StartRevision - 1);
-
-        // In a watch, the empty key means the key 0, which a read must spell out (spec 02 §1).
-        (_client, _headers, _key) = (first.Client, first.Headers, request.Key.IsEmpty ? ByteString.CopyFrom(0) : request.Key);
         _memory = new ResponseMemory(first.Account, _ending.Token);
         _reader = new WatchReader(first.Client, request, _memory.Token, first.Headers)
         {
             RunsWithoutLeader = true,
-            AwaitProgressTurn = rounds.AwaitTurnAsync,
+            ProgressInterval = TimeSpan.FromSeconds(4),
+            ProgressGroup = progress,
         };
-    }
-
-    /// <summary>The position of this watch among all shared watches, in the order of their creation.</summary>
-    public required long Number { get; init; }
-
-    /// <inheritdoc cref="WatchReader.ResumeRevision"/>
-    public long ResumeRevision => _reader.ResumeRevision;
-
-    /// <summary>Whether a member has refused a read with the token of this watch.</summary>
-    public bool IsTokenRefused { get; set; }
-
-    /// <summary>Counts the first key of this watch at a revision, with the watch's token.</summary>
-    /// <exception cref="EtcdException">The revision is compacted, the token is refused, or no member answers.</exception>
-    public Task ReadAtAsync(long revision, CancellationToken cancellation)
-    {
-        var count = new RangeRequest { Key = _key, Revision = revision, CountOnly = true };
-        return _client.CallAsync(
-            (calls, options) => new KV.KVClient(calls).RangeAsync(count, options.WithHeaders([.. _headers])),
-            isRead: true, cancellation, s_timeout);
     }
 
     /// <summary>

@@ -83,7 +83,7 @@ internal sealed class LazyWatchResponse(Member member, WatchOutput output, Previ
     /// <summary>The encoded size in bytes of all fields of the message except its events.</summary>
     private int HeadSize =>
         _header.Size + WireFieldWriter.FieldSize((ulong)output.WatchId) + WireFieldWriter.FieldSize((ulong)output.CompactRevision)
-        + (output.Created ? 2 : 0) + (output.Canceled ? 2 : 0) + (_isFragment ? 2 : 0)
+        + (output.Created ? 2 : 0) + (output.Canceled ? 2 : 0) + (_isFragment ? 2 : 0) + output.Appendix.Length
         + (output.CancelReason.Length > 0 ? WireFieldWriter.NestedSize(Encoding.UTF8.GetByteCount(output.CancelReason)) : 0);
 
     public WatchEvent this[int index] => output.Events[start + index];
@@ -245,6 +245,8 @@ internal sealed class LazyWatchResponse(Member member, WatchOutput output, Previ
             length += Encoding.UTF8.GetBytes(output.CancelReason, span[length..]);
         }
 
+        output.Appendix.CopyTo(span[length..]);
+        length += output.Appendix.Length;
         return length + WireFieldWriter.Field(span[length..], FragmentTag, _isFragment ? 1UL : 0);
     }
 

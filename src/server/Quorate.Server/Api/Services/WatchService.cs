@@ -137,7 +137,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
 
                     break;
                 case WatchRequest.RequestUnionOneofCase.ProgressRequest:
-                    stream.RequestProgress();
+                    stream.RequestProgress(QuietWatches.AreWanted(request.ProgressRequest));
                     break;
             }
 
