@@ -219,7 +219,7 @@ internal sealed class WatchReader : IDisposable
     public Task RequestProgressAsync()
     {
         _progress?.NoteReaderRequest();
-        return SendAsync(new WatchProgressRequest());
+        return SendProgressRequestAsync(wantsList: false);
     }
 
     public void Dispose()
@@ -232,13 +232,16 @@ internal sealed class WatchReader : IDisposable
         }
     }
 
-    private async Task SendAsync(WatchProgressRequest request)
+    private async Task SendProgressRequestAsync(bool wantsList)
     {
         await _writing.WaitAsync(CancellationToken.None).ConfigureAwait(false);
         try
         {
             if (_stream is { } stream)
             {
+                WatchProgressRequest request = wantsList && _route is { } route
+                    ? QuietWatches.CreateRequest(route.Connection.LocalPorts)
+                    : new WatchProgressRequest();
                 await stream.SendAsync(new WatchRequest { ProgressRequest = request }, _cancellation).ConfigureAwait(false);
             }
         }
@@ -281,7 +284,7 @@ internal sealed class WatchReader : IDisposable
         if (ProgressInterval is { } interval)
         {
             _progress ??= new IdleWatchProgress(interval, _client.Options.TimeProvider, ProgressGroup,
-                () => Volatile.Read(ref _next), SendAsync);
+                () => Volatile.Read(ref _next), SendProgressRequestAsync);
             request.WatchId = _progress.Id;
         }
 
@@ -509,7 +512,6 @@ internal sealed class WatchReader : IDisposable
         string failure = cause is RpcException ? CallFailure.Reason(cause) : cause?.Message ?? "the stream ended";
         if (cause is RpcException error)
         {
-            ProgressGroup?.NoteFailure(error);
             if (!TryReauthenticate(error.Status.Detail) && !MayResume(error))
             {
                 EtcdException refusal = CallFailure.Translate(error);

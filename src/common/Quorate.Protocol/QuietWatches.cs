@@ -11,11 +11,12 @@ internal static class QuietWatches
     /// <summary>The most watches in one list. Its response then stays below 5 KiB, which the proxy need not budget.</summary>
     public const int MaxPerList = 256;
 
-    public static WatchProgressRequest CreateRequest() =>
-        WatchProgressRequest.Parser.ParseFrom(new QuietWatchRequest { WantsList = true }.ToByteArray());
+    public static WatchProgressRequest CreateRequest(IEnumerable<int> clientPorts) =>
+        WatchProgressRequest.Parser.ParseFrom(new QuietWatchRequest { ClientPorts = { clientPorts } }.ToByteArray());
 
-    public static bool AreWanted(WatchProgressRequest request) =>
-        QuietWatchRequest.Parser.ParseFrom(request.ToByteArray()).WantsList;
+    /// <param name="port">The port from which the request has come; null if it has none.</param>
+    public static bool AreWanted(WatchProgressRequest request, int? port) =>
+        port is not null && QuietWatchRequest.Parser.ParseFrom(request.ToByteArray()).ClientPorts.Contains(port.Value);
 
     public static QuietWatchList ListOf(WatchResponse response) => QuietWatchList.Parser.ParseFrom(response.ToByteArray());
 }

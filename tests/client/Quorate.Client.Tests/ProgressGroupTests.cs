@@ -1,7 +1,6 @@
 using System.Threading.Channels;
 using Google.Protobuf;
 using Grpc.Core;
-using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Client.Watching;
 using Quorate.Protocol;
@@ -54,7 +53,7 @@ public sealed class ProgressGroupTests : IAsyncLifetime
     {
         await ListAsync(since);
 
-        _other.End.SetResult(null);
+        _other.End.SetResult();
 
         Assert.Equal(expected, (await ResumeAsync()).Request.StartRevision);
     }
@@ -73,33 +72,35 @@ public sealed class ProgressGroupTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task A_watch_that_is_not_listed_asks_in_time_but_lists_are_spaced()
+    public async Task A_watch_that_is_not_listed_asks_in_time_for_a_list_of_its_own()
     {
         _time.Advance(s_interval / 8);
 
         Assert.True(await NextWantsListAsync(_other));
-        Assert.False(QuietWatches.AreWanted(_group.CreateRequest()));
     }
 
-    [Theory]
-    [InlineData(Member.Cancel, false)]
-    [InlineData(Member.RefusedStream, true)]
-    public async Task All_watches_keep_their_streams_busy_once_a_load_balancer_has_reset_one(int error, bool wantsList)
+    [Fact]
+    public async Task A_watch_that_cannot_use_the_list_of_another_asks_in_time_and_fetches_no_list()
     {
-        _other.End.SetResult(error);
-        await ResumeAsync();
+        await ListAsync(since: Start + 1);
 
-        // The watches' own requests would compete for the list.
-        _readers.ForEach(reader => reader.Dispose());
-        await Eventually.HoldsAsync(() =>
-        {
-            _time.Advance(ProgressGroup.ListSpacing);
-            return QuietWatches.AreWanted(_group.CreateRequest()) == wantsList;
-        });
+        _time.Advance(s_interval / 8);
+
+        Assert.False(await NextWantsListAsync(_other));
+    }
+
+    /// <summary>Each of several users needs a list of its own, however close together their watches are due.</summary>
+    [Fact]
+    public async Task Only_first_requests_for_a_list_are_spaced()
+    {
+        await ListAsync(Start, listed: _asker);
+
+        Assert.False(_group.NoteDue(_other.Request.WatchId));
+        Assert.True(_group.NoteDue(_asker.Request.WatchId));
     }
 
     private async Task<bool> NextWantsListAsync(MemberStream stream) =>
-        QuietWatches.AreWanted(await stream.Asked.Reader.ReadAsync(_ending.Token));
+        QuietWatches.AreWanted(await stream.Asked.Reader.ReadAsync(_ending.Token), stream.Port);
 
     /// <summary>Starts a watch, and waits until its reader has the confirmation.</summary>
     private async Task<MemberStream> WatchAsync()
@@ -115,11 +116,13 @@ public sealed class ProgressGroupTests : IAsyncLifetime
         return await _member.Streams.Reader.ReadAsync(_ending.Token);
     }
 
-    /// <summary>Lists the other watch as quiet up to revision 100. An event after the list shows that it was handled.</summary>
-    private async Task ListAsync(long since)
+    /// <summary>Lists a watch as quiet up to revision 100. An event after the list shows that it was handled.</summary>
+    /// <param name="listed">Null for the watch that has not asked.</param>
+    private async Task ListAsync(long since, MemberStream? listed = null)
     {
         var list = new WatchResponse { Header = new() { Revision = 100 }, WatchId = QuietWatches.ResponseId };
-        list.MergeFrom(new QuietWatchList { Ids = { 1, _other.Request.WatchId }, Since = { 1, since } }.ToByteArray());
+        long id = (listed ?? _other).Request.WatchId;
+        list.MergeFrom(new QuietWatchList { Ids = { 1, id }, Since = { 1, since } }.ToByteArray());
         await _asker.Responses.WriteAsync(list);
         var change = new Protocol.KeyValues.Event { Kv = new() { ModRevision = 101 } };
         await _asker.Responses.WriteAsync(new() { Header = list.Header, Events = { change } });
@@ -140,25 +143,23 @@ public sealed class ProgressGroupTests : IAsyncLifetime
         return await _member.Streams.Reader.ReadAsync(_ending.Token);
     }
 
-    private sealed record MemberStream(WatchCreateRequest Request, IServerStreamWriter<WatchResponse> Responses)
+    private sealed record MemberStream(WatchCreateRequest Request, IServerStreamWriter<WatchResponse> Responses, int Port)
     {
         public Channel<WatchProgressRequest> Asked { get; } = Channel.CreateUnbounded<WatchProgressRequest>();
 
-        /// <summary>Ends the stream, with an HTTP/2 error code if there is one.</summary>
-        public TaskCompletionSource<int?> End { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        public TaskCompletionSource End { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
     }
 
     private sealed class Member : Watch.WatchBase
     {
-        public const int RefusedStream = 7, Cancel = 8;
-
         public Channel<MemberStream> Streams { get; } = Channel.CreateUnbounded<MemberStream>();
 
         public override async Task Watch(IAsyncStreamReader<WatchRequest> requestStream,
             IServerStreamWriter<WatchResponse> responseStream, ServerCallContext context)
         {
             await requestStream.MoveNext();
-            var stream = new MemberStream(requestStream.Current.CreateRequest, responseStream);
+            var stream = new MemberStream(requestStream.Current.CreateRequest, responseStream,
+                context.GetHttpContext().Connection.RemotePort);
             await responseStream.WriteAsync(
                 new() { Header = new() { Revision = Start }, WatchId = stream.Request.WatchId, Created = true });
             Streams.Writer.TryWrite(stream);
@@ -169,10 +170,7 @@ public sealed class ProgressGroupTests : IAsyncLifetime
                     stream.Asked.Writer.TryWrite(request.ProgressRequest);
                 }
             }).AsTask();
-            if (await stream.End.Task.WaitAsync(context.CancellationToken) is { } error)
-            {
-                context.GetHttpContext().Features.GetRequiredFeature<IHttpResetFeature>().Reset(error);
-            }
+            await stream.End.Task.WaitAsync(context.CancellationToken);
         }
     }
 }

@@ -1,3 +1,5 @@
+using System.Collections.Immutable;
+using System.Net;
 using System.Net.Sockets;
 using Grpc.Core;
 using Grpc.Core.Interceptors;
@@ -41,6 +43,7 @@ internal sealed class MemberConnection
 
     /// <summary>Completed when the first call has ended. By then, .NET offers the first socket to all calls.</summary>
     private readonly TaskCompletionSource _used = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private ImmutableList<int> _localPorts = [];
     private int _holders = 1;
     private int _isRetired;
     private int _sockets;
@@ -76,6 +79,9 @@ internal sealed class MemberConnection
     /// connection open until the call is disposed.
     /// </summary>
     public CallInvoker Streams => Calls.Intercept(new HoldingInterceptor(this));
+
+    /// <summary>The local ports of the open TCP sockets.</summary>
+    public IReadOnlyList<int> LocalPorts => Volatile.Read(ref _localPorts);
 
     /// <summary>The timestamp at which the member last sent something.</summary>
     public long HeardAt => Volatile.Read(ref _heardAt);
@@ -293,13 +299,15 @@ internal sealed class MemberConnection
         private const int MaxRun = 256 * 1024;
 
         private readonly CancellationTokenRegistration _closing;
+        private readonly int _port;
         private MemberConnection? _connection;
         private int _run;
 
         public SocketStream(Socket socket, MemberConnection connection)
             : base(socket, ownsSocket: true)
         {
-            _connection = connection;
+            (_connection, _port) = (connection, (socket.LocalEndPoint as IPEndPoint)?.Port ?? 0);
+            ImmutableInterlocked.Update(ref connection._localPorts, ports => ports.Add(_port));
             Interlocked.Increment(ref connection._sockets);
             _closing = connection._closed.Token.Register(Dispose);
         }
@@ -336,8 +344,13 @@ internal sealed class MemberConnection
         {
             _closing.Unregister();
             base.Dispose(disposing);
-            if (disposing && Interlocked.Exchange(ref _connection, null) is { } connection
-                && Interlocked.Decrement(ref connection._sockets) == 0)
+            if (!disposing || Interlocked.Exchange(ref _connection, null) is not { } connection)
+            {
+                return;
+            }
+
+            ImmutableInterlocked.Update(ref connection._localPorts, ports => ports.Remove(_port));
+            if (Interlocked.Decrement(ref connection._sockets) == 0)
             {
                 connection._lost(connection);
             }

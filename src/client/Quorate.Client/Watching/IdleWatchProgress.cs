@@ -29,9 +29,9 @@ internal sealed class IdleWatchProgress : IDisposable
     private ResponseHeader? _candidate;
 
     /// <param name="next">Returns the first revision that the reader has not received. Any thread may call it.</param>
-    /// <param name="send">Sends a progress request, if the watch has a stream.</param>
+    /// <param name="send">Sends a progress request, if the watch has a stream. True also asks for a list.</param>
     public IdleWatchProgress(TimeSpan interval, TimeProvider time, ProgressGroup? group, Func<long> next,
-        Func<WatchProgressRequest, Task> send)
+        Func<bool, Task> send)
     {
         (_timer, _interval, _group, _next) = (new PeriodicTimer(interval, time), interval, group, next);
         Id = group?.Add(this) ?? WatchId;
@@ -114,11 +114,11 @@ internal sealed class IdleWatchProgress : IDisposable
     private static ResponseHeader? Later(ResponseHeader? one, ResponseHeader? other) =>
         one is null || other?.Revision > one.Revision ? other : one;
 
-    private async Task AskAsync(Func<WatchProgressRequest, Task> send)
+    private async Task AskAsync(Func<bool, Task> send)
     {
         while (await _timer.WaitForNextTickAsync().ConfigureAwait(false))
         {
-            _group?.EndPostponement(Id);
+            bool wantsList = _group?.NoteDue(Id) == true;
             if (_hasReaderAsked)
             {
                 _hasReaderAsked = false;
@@ -126,7 +126,7 @@ internal sealed class IdleWatchProgress : IDisposable
             else if (_isSupported)
             {
                 _ownsReports = true;
-                await send(_group?.CreateRequest() ?? new WatchProgressRequest()).ConfigureAwait(false);
+                await send(wantsList).ConfigureAwait(false);
             }
         }
     }

@@ -1,5 +1,3 @@
-using Grpc.Core;
-using Quorate.Client.Connections;
 using Quorate.Protocol;
 
 namespace Quorate.Client.Watching;
@@ -11,24 +9,36 @@ namespace Quorate.Client.Watching;
 /// </summary>
 internal sealed class ProgressGroup(TimeProvider time)
 {
-    /// <summary>The least time between requests for a list. Many watches may ask before the first list arrives.</summary>
+    /// <summary>The least time between first requests for a list. Many watches may ask before one arrives.</summary>
     public static readonly TimeSpan ListSpacing = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<long, IdleWatchProgress> _watches = [];
-    private long _listedAt;
-    private volatile bool _hasSeenReset;
+    private readonly Dictionary<long, (IdleWatchProgress Watch, Listing Listing)> _watches = [];
+    private long _spacedAt;
+
+    /// <summary>How a watch has last been listed since it was due.</summary>
+    private enum Listing
+    {
+        /// <summary>Not at all, or with a postponement. So if it is due, nobody fetches lists for it.</summary>
+        None,
+
+        /// <summary>In the list that it has fetched itself.</summary>
+        Own,
+
+        /// <summary>In the list of another watch, which was of no use to it. It needs reports of its own.</summary>
+        Useless,
+    }
 
     /// <summary>
-    /// Adds a watch, and returns the id that it must use at members. Ids are random, because behind a load balancer, a member's
-    /// list may include the watches of other processes.
+    /// Adds a watch, and returns the id that it must use at members. Ids are random, so that no other watch in a list, such as
+    /// one that the proxy has opened for a client to catch up, can be mistaken for it.
     /// </summary>
     public long Add(IdleWatchProgress watch)
     {
         long id = Random.Shared.NextInt64(int.MaxValue, long.MaxValue);
         lock (_lock)
         {
-            _watches.Add(id, watch);
+            _watches.Add(id, (watch, Listing.None));
         }
 
         return id;
@@ -42,27 +52,25 @@ internal sealed class ProgressGroup(TimeProvider time)
         }
     }
 
-    /// <summary>Returns a watch to its usual interval, unless it has been removed.</summary>
-    public void EndPostponement(long id)
+    /// <summary>Returns a watch that is due to its usual interval, and decides whether its request asks for a list.</summary>
+    public bool NoteDue(long id)
     {
         lock (_lock)
         {
-            _watches.GetValueOrDefault(id)?.EndPostponement();
-        }
-    }
-
-    /// <summary>Returns the request for a watch that is due to ask.</summary>
-    public WatchProgressRequest CreateRequest()
-    {
-        lock (_lock)
-        {
-            if (_hasSeenReset || time.GetElapsedTime(_listedAt) < ListSpacing)
+            if (!_watches.TryGetValue(id, out (IdleWatchProgress Watch, Listing Listing) due))
             {
-                return new WatchProgressRequest();
+                return false;
             }
 
-            _listedAt = time.GetTimestamp();
-            return QuietWatches.CreateRequest();
+            due.Watch.EndPostponement();
+            _watches[id] = (due.Watch, Listing.None);
+            if (due.Listing == Listing.None && time.GetElapsedTime(_spacedAt) >= ListSpacing)
+            {
+                _spacedAt = time.GetTimestamp();
+                return true;
+            }
+
+            return due.Listing == Listing.Own;
         }
     }
 
@@ -73,24 +81,26 @@ internal sealed class ProgressGroup(TimeProvider time)
         {
             foreach ((long id, long since) in list.Ids.Zip(list.Since))
             {
-                if (_watches.TryGetValue(id, out IdleWatchProgress? watch) && watch.TryAdvance(since, response.Header)
-                    && watch != asker)
+                if (_watches.GetValueOrDefault(id).Watch is not { } watch)
                 {
+                    continue;
+                }
+
+                bool hasAdvanced = watch.TryAdvance(since, response.Header);
+                if (watch == asker)
+                {
+                    _watches[id] = (watch, Listing.Own);
+                }
+                else if (hasAdvanced)
+                {
+                    _watches[id] = (watch, Listing.None);
                     watch.Postpone();
                 }
+                else
+                {
+                    _watches[id] = (watch, Listing.Useless);
+                }
             }
-        }
-    }
-
-    /// <summary>
-    /// Ends the sharing for good if something other than a member has reset a stream. That is probably a load balancer that
-    /// closes silent streams, which the watches' own requests prevent. If it is not, they only cost CPU.
-    /// </summary>
-    public void NoteFailure(RpcException error)
-    {
-        if (CallFailure.IsHttp2Error(error) && !CallFailure.IsRefusedStream(error))
-        {
-            _hasSeenReset = true;
         }
     }
 }

@@ -1,3 +1,5 @@
+using System.Net;
+using System.Net.Sockets;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Quorate.Protocol;
@@ -25,7 +27,10 @@ public sealed class QuietWatchTests : IDisposable
             ListenPeerUrls = ["http://127.0.0.1:0"],
             Flags = { ["unsafe-no-fsync"] = "true" },
         });
-        using GrpcChannel channel = GrpcChannel.ForAddress(server.ClientUrls[0]);
+        using var socket = new TcpClient("127.0.0.1", new Uri(server.ClientUrls[0]).Port);
+        int port = ((IPEndPoint)socket.Client.LocalEndPoint!).Port;
+        using var handler = new SocketsHttpHandler { ConnectCallback = (_, _) => new(socket.GetStream()) };
+        using GrpcChannel channel = GrpcChannel.ForAddress(server.ClientUrls[0], new() { HttpHandler = handler });
         using GrpcChannel elsewhere = GrpcChannel.ForAddress(server.ClientUrls[0]);
         using WatchCall asking = await WatchAsync(channel, Enumerable.Range(1, Idle), "idle");
         using WatchCall changed = await WatchAsync(channel, [Changed], "changed");
@@ -36,7 +41,7 @@ public sealed class QuietWatchTests : IDisposable
             await new KV.KVClient(channel).PutAsync(new PutRequest { Key = Bytes(key) });
         }
 
-        await asking.RequestStream.WriteAsync(new() { ProgressRequest = QuietWatches.CreateRequest() });
+        await asking.RequestStream.WriteAsync(new() { ProgressRequest = QuietWatches.CreateRequest([port]) });
 
         List<(long Id, long Since)> listed = [];
         while (await asking.ResponseStream.MoveNext() && asking.ResponseStream.Current is { WatchId: not -1 } response)
@@ -49,7 +54,8 @@ public sealed class QuietWatchTests : IDisposable
 
         Assert.Equal([.. Enumerable.Range(1, Idle).Select(id => ((long)id, 2L)), (Changed, 4)], listed.Order());
 
-        await asking.RequestStream.WriteAsync(new() { ProgressRequest = new() });
+        // A request that has passed a load balancer comes from another port than it names.
+        await asking.RequestStream.WriteAsync(new() { ProgressRequest = QuietWatches.CreateRequest([port - 1]) });
         Assert.True(await asking.ResponseStream.MoveNext() && asking.ResponseStream.Current.WatchId == -1);
     }
 

@@ -137,7 +137,8 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
 
                     break;
                 case WatchRequest.RequestUnionOneofCase.ProgressRequest:
-                    stream.RequestProgress(QuietWatches.AreWanted(request.ProgressRequest));
+                    int? port = (context as ClientCall)?.Caller.EndPoint?.Port;
+                    stream.RequestProgress(listsQuietWatches: QuietWatches.AreWanted(request.ProgressRequest, port));
                     break;
             }
 
