@@ -53,7 +53,8 @@ public sealed class ProgressGroupTests : IAsyncLifetime
     {
         await ListAsync(since);
 
-        _other.End.SetResult();
+        _other.IsEnding = true;
+        await _readers[1].RequestProgressAsync();
 
         Assert.Equal(expected, (await ResumeAsync()).Request.StartRevision);
     }
@@ -147,7 +148,8 @@ public sealed class ProgressGroupTests : IAsyncLifetime
     {
         public Channel<WatchProgressRequest> Asked { get; } = Channel.CreateUnbounded<WatchProgressRequest>();
 
-        public TaskCompletionSource End { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        /// <summary>Whether the member ends the stream at its next request.</summary>
+        public bool IsEnding { get; set; }
     }
 
     private sealed class Member : Watch.WatchBase
@@ -163,14 +165,15 @@ public sealed class ProgressGroupTests : IAsyncLifetime
             await responseStream.WriteAsync(
                 new() { Header = new() { Revision = Start }, WatchId = stream.Request.WatchId, Created = true });
             Streams.Writer.TryWrite(stream);
-            _ = Record.ExceptionAsync(async () =>
+            await foreach (WatchRequest request in requestStream.ReadAllAsync())
             {
-                await foreach (WatchRequest request in requestStream.ReadAllAsync())
+                if (stream.IsEnding)
                 {
-                    stream.Asked.Writer.TryWrite(request.ProgressRequest);
+                    return;
                 }
-            }).AsTask();
-            await stream.End.Task.WaitAsync(context.CancellationToken);
+
+                stream.Asked.Writer.TryWrite(request.ProgressRequest);
+            }
         }
     }
 }
