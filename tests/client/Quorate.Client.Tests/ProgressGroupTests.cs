@@ -91,13 +91,15 @@ public sealed class ProgressGroupTests : IAsyncLifetime
     }
 
     /// <summary>Each of several users needs a list of its own, however close together their watches are due.</summary>
-    [Fact]
-    public async Task Only_first_requests_for_a_list_are_spaced()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Requests_for_a_list_are_spaced_unless_the_last_one_has_served_other_watches(bool isAlone)
     {
-        await ListAsync(Start, listed: _asker);
+        await ListAsync(Start, listed: _asker, isAlone);
 
         Assert.False(_group.NoteDue(_other.Request.WatchId));
-        Assert.True(_group.NoteDue(_asker.Request.WatchId));
+        Assert.Equal(!isAlone, _group.NoteDue(_asker.Request.WatchId));
     }
 
     private async Task<bool> NextWantsListAsync(MemberStream stream) =>
@@ -119,11 +121,11 @@ public sealed class ProgressGroupTests : IAsyncLifetime
 
     /// <summary>Lists a watch as quiet up to revision 100. An event after the list shows that it was handled.</summary>
     /// <param name="listed">Null for the watch that has not asked.</param>
-    private async Task ListAsync(long since, MemberStream? listed = null)
+    private async Task ListAsync(long since, MemberStream? listed = null, bool isAlone = false)
     {
         var list = new WatchResponse { Header = new() { Revision = 100 }, WatchId = QuietWatches.ResponseId };
-        long id = (listed ?? _other).Request.WatchId;
-        list.MergeFrom(new QuietWatchList { Ids = { 1, id }, Since = { 1, since } }.ToByteArray());
+        long[] ids = isAlone ? [(listed ?? _other).Request.WatchId] : [1, (listed ?? _other).Request.WatchId];
+        list.MergeFrom(new QuietWatchList { Ids = { ids }, Since = { ids.Select(_ => since) } }.ToByteArray());
         await _asker.Responses.WriteAsync(list);
         var change = new Protocol.KeyValues.Event { Kv = new() { ModRevision = 101 } };
         await _asker.Responses.WriteAsync(new() { Header = list.Header, Events = { change } });

@@ -19,10 +19,10 @@ internal sealed class ProgressGroup(TimeProvider time)
     /// <summary>How a watch has last been listed since it was due.</summary>
     private enum Listing
     {
-        /// <summary>Not at all, or with a postponement. So if it is due, nobody fetches lists for it.</summary>
+        /// <summary>Not at all, alone, or with a postponement. So if it is due, nobody fetches lists for it.</summary>
         None,
 
-        /// <summary>In the list that it has fetched itself.</summary>
+        /// <summary>With other watches, in the list that it has fetched itself.</summary>
         Own,
 
         /// <summary>In the list of another watch, which was of no use to it. It needs reports of its own.</summary>
@@ -89,7 +89,7 @@ internal sealed class ProgressGroup(TimeProvider time)
                 bool hasAdvanced = watch.TryAdvance(since, response.Header);
                 if (watch == asker)
                 {
-                    _watches[id] = (watch, Listing.Own);
+                    _watches[id] = (watch, list.Ids.Count > 1 ? Listing.Own : Listing.None);
                 }
                 else if (hasAdvanced)
                 {
