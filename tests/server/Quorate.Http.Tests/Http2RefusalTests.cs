@@ -2,7 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Time.Testing;
-using Quorate.Http.Listening;
+using Quorate.Http.Http2;
 
 namespace Quorate.Http.Tests;
 

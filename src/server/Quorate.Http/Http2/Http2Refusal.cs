@@ -1,8 +1,7 @@
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
-using Quorate.Http.Http2;
 
-namespace Quorate.Http.Listening;
+namespace Quorate.Http.Http2;
 
 /// <summary>Tells an HTTP/2 client that none of its requests was processed, so that it may send them elsewhere.</summary>
 internal static class Http2Refusal
