@@ -132,10 +132,10 @@ public partial class EtcdClient
         ArgumentOutOfRangeException.ThrowIfLessThan(ttl, TimeSpan.Zero);
         var request = new LeaseGrantRequest { TTL = (long)Math.Ceiling(ttl.TotalSeconds), ID = id };
         long asked = 0;
-        LeaseGrantResponse response = await CallAsync((calls, options) =>
+        LeaseGrantResponse response = await CallAsync(request, (calls, options, grant) =>
         {
             asked = Options.TimeProvider.GetTimestamp();
-            return new Lease.LeaseClient(calls).LeaseGrantAsync(request, options);
+            return new Lease.LeaseClient(calls).LeaseGrantAsync(grant, options);
         }, mayRepeat, cancellation).ConfigureAwait(false);
         TimeSpan granted = TimeSpan.FromSeconds(response.TTL);
         return (new LeaseInfo(response.ID, granted, granted, []), asked);

@@ -73,15 +73,13 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
     /// member and adds its time limit, token and namespace.
     /// </summary>
     /// <param name="call">
-    /// Starts the call on the given invoker, and does nothing else. After a failure, it runs once more on an invoker that sends
-    /// nothing, so that the error can name the request.
+    /// Starts the call on the given invoker. It runs once. For each attempt, the client sends the request that it was given.
     /// </param>
     /// <param name="isRead">The call changes nothing or is idempotent, so the client may repeat it at another member.</param>
     /// <exception cref="EtcdException">The cluster refused the request, or no member can be reached.</exception>
     public virtual Task<T> CallAsync<T>(Func<CallInvoker, CallOptions, AsyncUnaryCall<T>> call, bool isRead,
         CancellationToken cancellation = default, TimeSpan? timeout = null) =>
-        Connection.CallAsync(call, static (calls, options, start) => start(calls, options), isRead,
-            timeout ?? Options.CallTimeout, cancellation, _namespace);
+        new RetryingInvoker(Connection, isRead, timeout ?? Options.CallTimeout, _namespace, cancellation).RunAsync(call);
 
     /// <summary>
     /// Logs the user in now, unless the client already has a token. Calling this is optional, because the client also logs in
@@ -118,10 +116,11 @@ public partial class EtcdClient : IAsyncDisposable, IDisposable
 
     /// <summary>
     /// Makes a unary call with this client's timeout and namespace. The request is passed as an argument, so that the caller can
-    /// use a static function and need not allocate a closure.
+    /// use a static function and need not allocate a closure. Unlike the public method, it runs the function for each attempt.
     /// </summary>
     /// <inheritdoc cref="ClusterConnection.CallAsync"/>
     internal Task<TAnswer> CallAsync<TRequest, TAnswer>(TRequest request,
-        Func<CallInvoker, CallOptions, TRequest, AsyncUnaryCall<TAnswer>> call, bool isRead, CancellationToken cancellation) =>
-        Connection.CallAsync(request, call, isRead, Options.CallTimeout, cancellation, _namespace);
+        Func<CallInvoker, CallOptions, TRequest, AsyncUnaryCall<TAnswer>> call, bool isRead, CancellationToken cancellation,
+        TimeSpan? timeout = null) =>
+        Connection.CallAsync(request, call, isRead, timeout ?? Options.CallTimeout, cancellation, _namespace);
 }

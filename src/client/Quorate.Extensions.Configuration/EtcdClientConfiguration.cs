@@ -1,4 +1,3 @@
-using System.Reflection;
 using Microsoft.Extensions.Configuration;
 using Quorate.Client.Connections;
 
@@ -7,9 +6,8 @@ namespace Quorate.Client;
 /// <summary>Reads the options of clients from the configuration of a program.</summary>
 public static class EtcdClientConfiguration
 {
-    private const string Endpoints = nameof(EtcdClientSettings.Endpoints);
-
-    private static readonly string[] s_settings = [.. typeof(EtcdClientSettings).GetProperties().Select(each => each.Name)];
+    private const string Endpoints = "endpoints";
+    private const string Connection = "connectionString";
 
     /// <summary>
     /// Reads the client options that are configured under a name. They come from the connection string of this name (see
@@ -31,9 +29,10 @@ public static class EtcdClientConfiguration
 
         try
         {
-            CheckNames(section);
-            EtcdClientSettings settings = Read(section);
-            string[]? endpoints = EndpointsOf(configuration, section.GetSection(Endpoints));
+            Dictionary<string, IConfigurationSection> named = FindSettings(section);
+            EtcdClientSettings settings = Read(named);
+            string[]? endpoints = named.TryGetValue(Endpoints, out IConfigurationSection? list)
+                ? EndpointsOf(configuration, list) : null;
             string? given = string.IsNullOrWhiteSpace(settings.ConnectionString) ? connection ?? settings.ConnectionString
                 : settings.ConnectionString;
             (settings.ConnectionString, settings.Endpoints) = (given, endpoints is [] ? null : endpoints);
@@ -41,10 +40,13 @@ public static class EtcdClientConfiguration
 
             // An empty value usually comes from a variable that was not filled in. Refuse it, because the client would otherwise
             // fall back to its default endpoint on localhost.
-            bool isEmpty = section.GetChildren().Any(each => each.Key.Equals(Endpoints, StringComparison.OrdinalIgnoreCase))
-                || given?.Trim() is "";
-            return isEmpty && options is { Endpoints.Count: 0, DiscoveryDomain: null, Profile: null or "" }
-                ? throw new ArgumentException("the connection string or the list of endpoints is empty") : options;
+            bool isEmpty = list is not null || given?.Trim() is "";
+            if (isEmpty && options is { Endpoints.Count: 0, DiscoveryDomain: null, Profile: null or "" })
+            {
+                throw new ArgumentException("the connection string or the list of endpoints is empty");
+            }
+
+            return options;
         }
         catch (ArgumentException error)
         {
@@ -52,19 +54,24 @@ public static class EtcdClientConfiguration
         }
     }
 
-    /// <summary>
-    /// Reads all settings of the section except the endpoints. An empty value keeps the default, unless the setting's type is
-    /// string.
-    /// </summary>
-    private static EtcdClientSettings Read(IConfigurationSection section)
+    /// <summary>Reads all settings except the endpoints.</summary>
+    private static EtcdClientSettings Read(Dictionary<string, IConfigurationSection> named)
     {
-        var settings = new EtcdClientSettings { ConnectionString = section[nameof(EtcdClientSettings.ConnectionString)] };
-        foreach (PropertyInfo setting in typeof(EtcdClientSettings).GetProperties())
+        var settings = new EtcdClientSettings { ConnectionString = named.GetValueOrDefault(Connection)?.Value };
+        foreach ((string name, IConfigurationSection setting) in named)
         {
-            if (setting.Name is not (Endpoints or nameof(EtcdClientSettings.ConnectionString))
-                && section[setting.Name] is { } value && (value.Length > 0 || setting.PropertyType == typeof(string)))
+            if (name is Endpoints or Connection || setting.Value is not { } value)
             {
-                ConnectionString.Set(settings, setting.Name, value, "the section");
+                continue;
+            }
+
+            try
+            {
+                ConnectionString.Set(settings, setting.Key, value, "the section");
+            }
+            catch (ArgumentException) when (value.Length == 0)
+            {
+                // A setting that cannot be empty, such as a time, keeps its default if its variable was not filled in.
             }
         }
 
@@ -72,24 +79,35 @@ public static class EtcdClientConfiguration
     }
 
     /// <summary>
-    /// Refuses unknown settings. If a misspelled one were ignored, the client would silently use a default, such as the endpoint
-    /// on localhost.
+    /// Returns the settings of a section under their main names. It refuses unknown ones. If a misspelled one were ignored, the
+    /// client would silently use a default, such as the endpoint on localhost.
     /// </summary>
-    private static void CheckNames(IConfigurationSection section)
+    private static Dictionary<string, IConfigurationSection> FindSettings(IConfigurationSection section)
     {
+        Dictionary<string, IConfigurationSection> named = [];
         foreach (IConfigurationSection setting in WithoutComments(section))
         {
-            if (!s_settings.Contains(setting.Key, StringComparer.OrdinalIgnoreCase))
+            string? name = setting.Key.Equals(Connection, StringComparison.OrdinalIgnoreCase) ? Connection
+                : ConnectionString.MainNameOf(setting.Key);
+            if (name is null)
             {
-                throw new ArgumentException($"there is no setting \"{setting.Key}\"; there are {string.Join(", ", s_settings)}");
+                throw new ArgumentException($"there is no setting \"{setting.Key}\"; "
+                    + $"there are {string.Join(", ", ConnectionString.Names.Prepend(Connection))}");
             }
 
-            bool isList = setting.Key.Equals(Endpoints, StringComparison.OrdinalIgnoreCase);
-            if ((isList ? WithoutComments(setting) : [setting]).FirstOrDefault(each => each.GetChildren().Any()) is { } nested)
+            if (!named.TryAdd(name, setting))
+            {
+                throw new ArgumentException($"\"{named[name].Key}\" and \"{setting.Key}\" are the same setting; remove one");
+            }
+
+            IEnumerable<IConfigurationSection> values = name == Endpoints ? WithoutComments(setting) : [setting];
+            if (values.FirstOrDefault(each => each.GetChildren().Any()) is { } nested)
             {
                 throw new ArgumentException($"\"{nested.Path}\" must be one value");
             }
         }
+
+        return named;
     }
 
     /// <summary>

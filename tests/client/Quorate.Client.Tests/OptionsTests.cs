@@ -144,6 +144,37 @@ public sealed class OptionsTests
             new EtcdClientOptions { Endpoints = ["http://one@a:1"], User = "two" }));
     }
 
+    [Theory]
+    [InlineData("http://app:secret/secret@a:1")]
+    [InlineData("http://app:1234/secret@a:1")]
+    [InlineData("http://app:secret,secret@a:1")]
+    [InlineData("http://b:2,app:secret,secret,secret@a:1")]
+    [InlineData("http://app:secret;secret=secret@a:1")]
+    [InlineData("http://app:secret@secret/secret@a:1")]
+    [InlineData("http://app:secret@a:port")]
+    public void Neither_an_error_nor_the_options_show_a_part_of_a_password_that_breaks_its_URL(string text)
+    {
+        var options = new EtcdClientOptions { Endpoints = text.Split(',', ';') };
+
+        Assert.All([Assert.Throws<ArgumentException>(() => new EtcdClient(text)),
+            Assert.Throws<ArgumentException>(() => new EtcdClient(options))], error =>
+            {
+                Assert.Contains("%2F", error.Message);
+                Assert.DoesNotContain("secret", error.ToString());
+            });
+        Assert.DoesNotContain("secret", options.ToString());
+    }
+
+    [Theory]
+    [InlineData("http://app:a%2Fb%2Cc%3B@a:1", "a/b,c;")]
+    [InlineData("http://app:a@b?c#@a:1/,unix:@abstract", "a@b?c#")]
+    [InlineData("http://a:1;user=app;password=a/b,c@d", "a/b,c@d")]
+    public async Task A_password_may_have_any_character(string text, string password)
+    {
+        await using var client = new EtcdClient(text);
+        Assert.Equal(password, client.Options.Password);
+    }
+
     /// <summary>Also checks the format of ToString.</summary>
     [Fact]
     public void Two_EtcdPairs_are_equal_if_they_have_the_same_content()

@@ -128,13 +128,17 @@ public sealed class ConfigurationTests
     [InlineData("Endpoints=http://a:1", "http://a:1")]
     [InlineData("endpoints=http://a:1, http://b:2", "http://a:1 http://b:2")]
     [InlineData("Endpoints:0=http://a:1;Endpoints:1=http://b:2", "http://a:1 http://b:2")]
+    [InlineData("Host=http://a:1,http://b:2", "http://a:1 http://b:2")]
+    [InlineData("endpoint:0=http://a:1;endpoint:1=http://b:2", "http://a:1 http://b:2")]
     [InlineData("//=a comment;Endpoints:0=http://a:1", "http://a:1")]
     [InlineData("ConnectionString=http://a:1;Endpoints=", "http://a:1")]
     public void A_configuration_section_can_give_endpoints_as_one_value_or_as_a_list(string section, string endpoints) =>
         Assert.Equal(endpoints.Split(' '), OptionsOf(section).Endpoints);
 
     [Theory]
-    [InlineData("Endpoint=http://a:1", "there is no setting \"Endpoint\"; there are ConnectionString, Endpoints")]
+    [InlineData("Url=http://a:1", "there is no setting \"Url\"; there are connectionString, endpoints")]
+    [InlineData("Host=http://a:1;Endpoints=http://b:2", "\"Endpoints\" and \"Host\" are the same setting")]
+    [InlineData("Host=", "is empty")]
     [InlineData("Endpoints:0:Url=http://a:1", "\"etcd:Endpoints:0\" must be one value")]
     [InlineData("ConnectionString:0=http://a:1", "\"etcd:ConnectionString\" must be one value")]
     [InlineData("Endpoints=http://a:1;Endpoints:0=http://b:2", "both as one value and as a list")]

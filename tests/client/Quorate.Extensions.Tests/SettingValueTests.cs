@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Configuration;
+using Quorate.Client.Connections;
 
 namespace Quorate.Extensions.Tests;
 
@@ -22,6 +23,15 @@ public sealed class SettingValueTests
         Assert.Equal(TimeSpan.FromMilliseconds(milliseconds), FromString($"memberRefresh={text}").MemberRefresh);
         Assert.Equal(TimeSpan.FromMilliseconds(milliseconds), FromSection($"memberRefresh={text}").MemberRefresh);
     }
+
+    [Fact]
+    public void Each_property_of_the_settings_has_a_name_in_the_table() => Assert.Equal(
+        typeof(EtcdClientSettings).GetProperties().Select(each => each.Name.ToUpperInvariant()).Order(),
+        ConnectionString.Names.Append("connectionString").Select(name => name.ToUpperInvariant()).Order());
+
+    [Fact]
+    public void A_section_accepts_the_aliases_of_a_connection_string() =>
+        Assert.Equal(("app", "app"), (FromString("Username=app").User, FromSection("Username=app").User));
 
     [Fact]
     public void A_size_may_have_a_unit()

@@ -448,9 +448,7 @@ internal class ClusterConnection : IAsyncDisposable
 
         // gRPC's timer, and the member's, can end the call a moment before this deadline.
         isLate |= error.StatusCode == StatusCode.DeadlineExceeded && deadline.Left < s_timerSlack;
-        IMessage? message = request as IMessage
-            ?? await UnsentCallRecorder.FindRequestAsync(error, request, call).ConfigureAwait(false) as IMessage;
-        return Errors.Describe(failure, message, keys, endpoint, isLate ? deadline.Limit : null);
+        return Errors.Describe(failure, request as IMessage, keys, endpoint, isLate ? deadline.Limit : null);
     }
 
     /// <summary>

@@ -9,6 +9,7 @@ namespace Quorate.Client.Connections;
 /// </summary>
 internal static partial class ConnectionString
 {
+    /// <summary>The settings of connection strings and of configuration sections.</summary>
     private static readonly Dictionary<string, Action<EtcdClientSettings, string>> s_settings =
         new(StringComparer.OrdinalIgnoreCase)
         {
@@ -46,6 +47,9 @@ internal static partial class ConnectionString
         ["username"] = "user",
     };
 
+    /// <summary>The names of all settings, without their aliases.</summary>
+    public static IEnumerable<string> Names => s_settings.Keys;
+
     /// <summary>Matches the name of a setting with its equals sign. No endpoint begins like that.</summary>
     [GeneratedRegex(@"^[A-Za-z](?>[A-Za-z0-9_ -]*)\s*=")]
     private static partial Regex Name();
@@ -57,6 +61,10 @@ internal static partial class ConnectionString
     /// <summary>Matches a setting that follows a comma or a space instead of a semicolon.</summary>
     [GeneratedRegex(@"[,\s][A-Za-z]+\s*=")]
     private static partial Regex StraySetting();
+
+    /// <summary>Returns the main name of a setting, given any of its names in any case. Returns null if it is unknown.</summary>
+    public static string? MainNameOf(string name) => s_aliases.GetValueOrDefault(name)
+        ?? Names.FirstOrDefault(each => each.Equals(name, StringComparison.OrdinalIgnoreCase));
 
     /// <summary>Whether the text has several endpoints, settings or quotes, so that it is not just one endpoint.</summary>
     public static bool IsMore(string text) => text.AsSpan().ContainsAny(',', ';') || text is ['"' or '\'', ..]
@@ -83,6 +91,7 @@ internal static partial class ConnectionString
             string name = ReadName(ref rest) ?? (settings.Endpoints is null ? "endpoints"
                 : throw new ArgumentException("a setting of a connection string has the form name=value"));
             Set(settings, name, ReadValue(ref rest, name), "the connection string");
+            EffectiveOptions.ThrowIfPasswordIsTorn(settings.Endpoints ?? [], rest);
         }
 
         return settings;
@@ -98,7 +107,7 @@ internal static partial class ConnectionString
     {
         try
         {
-            s_settings[s_aliases.GetValueOrDefault(name, name)](settings, value);
+            s_settings[MainNameOf(name)!](settings, value);
         }
         catch (FormatException error)
         {
@@ -106,7 +115,7 @@ internal static partial class ConnectionString
         }
     }
 
-    private static bool IsKnown(string name) => s_settings.ContainsKey(name) || s_aliases.ContainsKey(name);
+    private static bool IsKnown(string name) => MainNameOf(name) is not null;
 
     /// <summary>Refuses a setting among the endpoints, because errors and logs show those, and it may be the password.</summary>
     private static string[] Endpoints(string text) => StraySetting().IsMatch(text)
@@ -123,7 +132,7 @@ internal static partial class ConnectionString
 
         string name = found[..^1].TrimEnd();
         return IsKnown(name) ? name : throw new ArgumentException(
-            $"a connection string has no setting \"{name}\"; there are {string.Join(", ", s_settings.Keys)}");
+            $"a connection string has no setting \"{name}\"; there are {string.Join(", ", Names)}");
     }
 
     /// <summary>Takes a value from the start of the text. A quotation mark is special only as its first character.</summary>

@@ -1,3 +1,4 @@
+using Quorate.Protocol.Transport;
 using Quorate.Protocol.Transport.Issuing;
 
 namespace Quorate.Client.Connections;
@@ -16,8 +17,8 @@ internal static class EffectiveOptions
     private static readonly TimeSpan s_longest = TimeSpan.FromDays(12);
 
     /// <exception cref="ArgumentException">
-    /// There are no endpoints, different users are named, a profile is combined with TLS files, an interceptor is null, the
-    /// connect timeout is not positive, or the member refresh interval is negative.
+    /// There are no endpoints, a URL with a user is malformed, different users are named, a profile is combined with TLS files,
+    /// an interceptor is null, the connect timeout is not positive, or the member refresh interval is negative.
     /// </exception>
     public static EtcdClientOptions Of(EtcdClientOptions options)
     {
@@ -64,6 +65,7 @@ internal static class EffectiveOptions
             };
         }
 
+        ThrowIfPasswordIsTorn(options.Endpoints);
         return options.Endpoints.Any(HasUser) ? WithUser(options) : options;
     }
 
@@ -89,6 +91,21 @@ internal static class EffectiveOptions
     }
 
     private static bool IsUnlimited(TimeSpan? time) => time == Timeout.InfiniteTimeSpan || time > s_longest;
+
+    /// <summary>Returns the endpoints as a text for logs, without users and passwords.</summary>
+    public static string Describe(IReadOnlyList<string> endpoints) =>
+        MayHaveTornPassword(endpoints) ? "(malformed)" : string.Join(',', endpoints.Select(WithoutUser));
+
+    /// <summary>Throws an error that quotes no endpoint, if the usual error for a malformed one could show a password.</summary>
+    /// <param name="rest">The part of a connection string that follows the endpoints.</param>
+    public static void ThrowIfPasswordIsTorn(IReadOnlyList<string> endpoints, ReadOnlySpan<char> rest = default)
+    {
+        if (MayHaveTornPassword(endpoints, rest))
+        {
+            throw new ArgumentException("an endpoint is not valid, and is not shown because it may contain a password; "
+                + "in a URL's password, write \"/\" as %2F, \",\" as %2C and \";\" as %3B");
+        }
+    }
 
     public static string WithoutUser(string endpoint) =>
         HasUser(endpoint) ? endpoint.Replace(UserOf(endpoint) + "@", "", StringComparison.Ordinal) : endpoint;
@@ -118,6 +135,18 @@ internal static class EffectiveOptions
         };
     }
 
+    /// <summary>
+    /// A slash, comma or semicolon in a URL's password ends the URL's authority too early, and the password's parts then pass
+    /// for ports, paths or other endpoints. So if a malformed list has an "@" anywhere, any part of it may be secret.
+    /// </summary>
+    private static bool MayHaveTornPassword(IReadOnlyList<string> endpoints, ReadOnlySpan<char> rest = default)
+    {
+        string[] urls = [.. endpoints.Where(each => !string.IsNullOrWhiteSpace(each) && !IsSocket(each))];
+        return (rest.Contains('@') || urls.Any(url => url.Contains('@', StringComparison.Ordinal)))
+            && urls.Select(WithoutUser).Any(url =>
+                url.Contains('@', StringComparison.Ordinal) || ClientEndpoint.GetValidationError(url) is not null);
+    }
+
     private static bool HasUser(string endpoint) => !IsSocket(endpoint)
         && Authority(endpoint).Contains('@', StringComparison.Ordinal);
 
@@ -130,5 +159,5 @@ internal static class EffectiveOptions
         return end < 0 ? endpoint[start..] : endpoint[start..end];
     }
 
-    private static bool IsSocket(string endpoint) => endpoint.TrimStart().StartsWith("unix", StringComparison.Ordinal);
+    private static bool IsSocket(string endpoint) => endpoint.Trim().Split(':')[0].ToLowerInvariant() is "unix" or "unixs";
 }

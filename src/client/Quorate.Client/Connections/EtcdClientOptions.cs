@@ -234,6 +234,6 @@ public sealed record EtcdClientOptions
 
     /// <summary>Returns the endpoints and the user, but not the password, so that the text can be logged.</summary>
     public override string ToString() =>
-        $"{nameof(EtcdClientOptions)} {{ Endpoints = {string.Join(',', Endpoints.Select(EffectiveOptions.WithoutUser))}, "
+        $"{nameof(EtcdClientOptions)} {{ Endpoints = {EffectiveOptions.Describe(Endpoints)}, "
         + $"DiscoveryDomain = {DiscoveryDomain}, User = {User} }}";
 }

@@ -42,9 +42,9 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
         string? token = url is null || LogsIn ? null : client.Token;
         try
         {
-            return await (url is null ? client : ConnectionTo(url, address)).CallAsync(call,
-                (calls, options, start) => start(calls, WithToken(options, token)), isRead: false, Timeout, cancellation)
-                .ConfigureAwait(false);
+            ClusterConnection member = url is null ? client : ConnectionTo(url, address);
+            return await new RetryingInvoker(member, isRead: false, Timeout, keys: null, cancellation)
+                .RunAsync((calls, options) => call(calls, WithToken(options, token))).ConfigureAwait(false);
         }
         catch (Exception error) when (error is ArgumentException or FormatException)
         {

@@ -61,10 +61,10 @@ internal sealed class HeldLockOrLeadership : IAsyncDisposable
         var grant = new LeaseGrantRequest { TTL = ttl > 0 ? ttl : DefaultTtl };
         TimeProvider time = client.Options.TimeProvider;
         long asked = 0;
-        LeaseGrantResponse granted = await client.CallAsync((calls, options) =>
+        LeaseGrantResponse granted = await client.CallAsync(grant, (calls, options, request) =>
         {
             asked = time.GetTimestamp();
-            return new Lease.LeaseClient(calls).LeaseGrantAsync(grant, options);
+            return new Lease.LeaseClient(calls).LeaseGrantAsync(request, options);
         }, isRead: true, cancellation).ConfigureAwait(false);
         long start = renewal.TrustedPart < 1 ? asked : time.GetTimestamp();
 
@@ -124,10 +124,11 @@ internal sealed class HeldLockOrLeadership : IAsyncDisposable
         {
             try
             {
-                DeleteRangeResponse response = await _client.CallAsync((calls, options) =>
+                var delete = new DeleteRangeRequest { Key = Key };
+                DeleteRangeResponse response = await _client.CallAsync(delete, (calls, options, request) =>
                 {
                     attempts++;
-                    return new KV.KVClient(calls).DeleteRangeAsync(new DeleteRangeRequest { Key = Key }, options);
+                    return new KV.KVClient(calls).DeleteRangeAsync(request, options);
                 }, isRead: true, limit.Token, s_patientTimeout).ConfigureAwait(false);
                 return response.Deleted > 0 || (wasSafe && (attempts > 1 || TimeLeft <= TimeSpan.Zero));
             }

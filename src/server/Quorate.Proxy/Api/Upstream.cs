@@ -71,7 +71,8 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
         {
             TimeSpan? patience = isRead && IsRetriedByClient(grpc, headers) ? (TimeLeft() ?? TimeSpan.FromMinutes(1)) / 10 : null;
             T response = await MemberWait
-                .RunAsync(() => ClientFor(window).CallAsync(Attempt, isRead, memory.Token, TimeLeft()), memory.Token, patience)
+                .RunAsync(() => ClientFor(window).CallAsync(headers, Attempt, isRead, memory.Token, TimeLeft()), memory.Token,
+                    patience)
                 .ConfigureAwait(false);
             grpc?.HasWritten |= !isRead;
             grpc?.EncodedResponse = memory.TakeEncoded();
@@ -101,7 +102,7 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
 
         TimeSpan? TimeLeft() => context.Deadline == DateTime.MaxValue ? null : context.Deadline - DateTime.UtcNow;
 
-        AsyncUnaryCall<T> Attempt(CallInvoker calls, CallOptions options)
+        AsyncUnaryCall<T> Attempt(CallInvoker calls, CallOptions options, Metadata forwarded)
         {
             if (memory.IsRelayed)
             {
@@ -109,7 +110,7 @@ internal sealed class Upstream(EtcdClient client, Accounts accounts, bool mayRel
             }
 
             memory.Release();
-            return call(calls, options.WithHeaders(headers));
+            return call(calls, options.WithHeaders(forwarded));
         }
     }
 
