@@ -27,8 +27,7 @@ public sealed class LimitCommandTests
             Assert.Equal((1, 3), ((int)limit["used"]!, (int)limit["refusals"]!));
         }
 
-        (int code, string status, _) = await RunAsync(first, "member status");
-        Assert.NotEqual(0, code);
+        string status = (await RunAsync(first, "member status")).Output;
         Assert.Single(status.Split('\n'), line => line.Contains("\"/a/\" is at its limit of 1 keys", StringComparison.Ordinal));
     }
 

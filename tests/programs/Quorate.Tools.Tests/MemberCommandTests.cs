@@ -107,6 +107,30 @@ public sealed class MemberCommandTests : IAsyncLifetime
         Assert.Contains(shown, (await RunAsync($"member status -w {format}")).Output, StringComparison.Ordinal);
     }
 
+    [Theory]
+    [InlineData(ConcernKind.LimitReached, 0)]
+    [InlineData(ConcernKind.SlowDisk, 6)]
+    public async Task Member_status_shows_a_reached_limit_but_only_other_concerns_change_its_code(ConcernKind other, int expected)
+    {
+        _contacts.Response = new()
+        {
+            Header = s_header,
+            Findings =
+            {
+                new Concern(ConcernKind.LimitReached, 0, "A user waits").ToFinding(), new Concern(other, 0, "More").ToFinding(),
+            },
+        };
+
+        (int code, string output, _) = await RunAsync("member status");
+
+        Assert.Equal(expected, code);
+        Assert.Contains("\n- A user waits.\n", output, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Defrag_refuses_a_host_as_its_argument() => Assert.Equal(
+        (128, "", "Error: defrag takes no arguments; name the members in --endpoints\n"), await RunAsync("defrag m2:2379"));
+
     [Fact]
     public async Task Etcdctl_member_status_has_different_exit_codes_for_a_member_with_an_alarm_and_for_a_lost_quorum()
     {

@@ -117,6 +117,12 @@ internal static class MaintenanceCommands
 
     private static async Task<int> DefragAsync(CtlContext context)
     {
+        // etcd's tool ignores arguments, and so defragments another member than the one that the user has named.
+        if (context.Arguments.Any(argument => argument.Length > 0))
+        {
+            throw CommandException.BadArguments("defrag takes no arguments; name the members in --endpoints");
+        }
+
         if (EtcdutlForwarder.Includes(context.Command, context.Flags))
         {
             return await EtcdutlForwarder.RunAsync(context).ConfigureAwait(false);

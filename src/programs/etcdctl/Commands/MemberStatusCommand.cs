@@ -54,10 +54,11 @@ internal static class MemberStatusCommand
             printer.Line($"\n{string.Join('\n', sentences.Select(InvisibleCharEscaper.OneLine))}");
         }
 
+        // Deployments wait for the code 0. A team that meets its own limit must not hold them up, since the cluster is healthy.
         return verdict switch
         {
             { FailureTolerance: < 0 } => IsDown,
-            _ when concerns.Count == 0 => ExitCodes.Success,
+            _ when concerns.All(concern => concern.Kind == ConcernKind.LimitReached) => ExitCodes.Success,
             _ => verdict.Concerns.Any(concern => concern.IsFault) ? HasFault : HasAdvice,
         };
     }

@@ -101,8 +101,8 @@ public sealed class MixedRefusalTests
         async Task CancelIsRefusedAsync()
         {
             await ctl.UntilAsync(_ => true, "get", "key");
-            Assert.Contains("a member runs Go etcd 3.4 or does not answer", (await ctl.TryAsync("downgrade", "cancel")).Error,
-                StringComparison.Ordinal);
+            Assert.Contains("a member runs Go etcd 3.4 or does not answer; start that member with Quorate",
+                (await ctl.TryAsync("downgrade", "cancel")).Error, StringComparison.Ordinal);
         }
     }
 

@@ -251,7 +251,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
                     {
                         throw new EtcdException(StatusCode.FailedPrecondition,
                             "etcdserver: cannot cancel the downgrade while a member runs Go etcd 3.4 or does not answer; "
-                            + "start that member with a later version, or remove it");
+                            + "start that member with Quorate, or remove it");
                     }
 
                     await SetDowngradeAsync(new(), context).ConfigureAwait(false);
