@@ -40,6 +40,7 @@
     - href: operations/runbooks/README.md
       items:
         - href: operations/runbooks/member-down.md
+        - href: operations/runbooks/member-does-not-join.md
         - href: operations/runbooks/lost-member.md
         - href: operations/runbooks/lost-quorum.md
         - href: operations/runbooks/full-database.md

@@ -11,6 +11,7 @@ internal sealed class MemberState
     private ulong _leader;
     private ulong _term;
     private ulong _committed;
+    private ulong _lastIndex = ulong.MaxValue;
     private ulong _appliedTerm;
     private ulong _lastingBacklog;
     private long _leaderSince;
@@ -26,6 +27,9 @@ internal sealed class MemberState
     public ulong Term { get => Volatile.Read(ref _term); set => Volatile.Write(ref _term, value); }
 
     public ulong Committed { get => Volatile.Read(ref _committed); set => Volatile.Write(ref _committed, value); }
+
+    /// <summary>The last index of the log at the latest tick; the highest number before the first tick.</summary>
+    public ulong LastIndex { get => Volatile.Read(ref _lastIndex); set => Volatile.Write(ref _lastIndex, value); }
 
     public ulong AppliedTerm { get => Volatile.Read(ref _appliedTerm); set => Volatile.Write(ref _appliedTerm, value); }
 

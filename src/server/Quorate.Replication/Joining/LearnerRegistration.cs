@@ -328,9 +328,12 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
         }
         else if ((own.IsStarted && own.Name != options.Name) || !own.IsAtExactly(options.PeerUrls))
         {
+            // Only the arrival of the cluster's calls for that member shows that this process has taken its place.
+            string removal = network.CalledIds.Contains(own.Id)
+                ? $"; or if that member is gone, run `etcdctl member remove {own.HexId}`" : "";
             throw JoinWaitException.ForOperator(Clash,
                 $"{own.Label} has a peer URL of this member, which is {options.Name} at {urls}",
-                $"if it is gone, run `etcdctl member remove {own.HexId}`; otherwise change --initial-advertise-peer-urls");
+                $"correct --name or --initial-advertise-peer-urls{removal}");
         }
     }
 

@@ -15,6 +15,16 @@ internal sealed record RemoteCluster(ulong ClusterId, IReadOnlyList<ClusterMembe
     /// <summary>The reporting member's report on its own health and connections; null if it sends none, like Go etcd.</summary>
     internal Protocol.Verdicts.ContactListResponse? Report { get; init; }
 
+    /// <summary>Whether the reporting member says that it holds nothing that a client has written. Go etcd never does.</summary>
+    internal bool IsBlank => Report is { IsBlank: true };
+
+    /// <summary>
+    /// The reporting member, which is the only one for which it reports no contact. It is null for Go etcd, and for a member that
+    /// does not list itself.
+    /// </summary>
+    internal ClusterMember? Sender =>
+        Report is not null && Members.Where(member => !IsFromPeerOf(member.Id)).ToArray() is [var only] ? only : null;
+
     /// <summary>Whether the reporting member runs Go etcd, which reports only the cluster's id and members.</summary>
     internal bool RunsGo => AppliedIndex is null;
 

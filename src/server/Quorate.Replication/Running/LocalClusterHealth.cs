@@ -46,6 +46,7 @@ internal static class LocalClusterHealth
         DataLimit = local.Options.Heap.DataLimit,
         PackableBytes = stores.Keyspace.Packer.IsPacked ? 0 : stores.Keyspace.PackableBytes,
         IsStarting = !local.IsReady,
+        IsBlank = IsBlank(local, stores),
         KnowsLeader = local.LeaderId != 0,
         HasDiverged = local.Divergence.Reason is not null,
         History = local.Lineage?.Run ?? 0,
@@ -99,6 +100,13 @@ internal static class LocalClusterHealth
             }),
         },
     };
+
+    /// <summary>
+    /// Whether the member's directory holds nothing that a client has written. An entry that is not applied yet may be a write
+    /// that a lost leader has acknowledged, so the store alone is no proof.
+    /// </summary>
+    private static bool IsBlank(MemberContext local, ReplicatedState stores) => local.AppliedIndex >= local.State.LastIndex
+        && stores.Keyspace.Revision == 1 && stores.Auth.View is { Users.Count: 0, Roles.Count: 0 };
 
     /// <summary>
     /// Whether to advise a compaction: at least half of the quota is used, the store has more than two revisions per key since

@@ -30,9 +30,10 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
         }
 
         RemoteCluster cluster = _initial.ToCluster(options.InitialClusterToken);
-        ulong ownId = cluster.Members.Single(member => member.Name == options.Name).Id, clusterId = cluster.ClusterId;
+        ClusterMember own = cluster.Members.Single(member => member.Name == options.Name);
+        ulong clusterId = cluster.ClusterId;
         var wait = new OtherClusterWait(options, transport, log, clusterId);
-        while (await wait.MustWaitAsync(await AskBeforeBootstrapAsync(ownId, clusterId, cancellation).ConfigureAwait(false),
+        while (await wait.MustWaitAsync(await AskBeforeBootstrapAsync(own, clusterId, cancellation).ConfigureAwait(false),
             cancellation).ConfigureAwait(false))
         {
             await (options.ClientPorts?.AnswerProbesAsync() ?? Task.CompletedTask).ConfigureAwait(false);
@@ -43,13 +44,13 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
     }
 
     /// <summary>Asks the other members of --initial-cluster, and throws if a response forbids this member to bootstrap.</summary>
-    private async Task<IEnumerable<(string Url, RemoteCluster? Answer)>> AskBeforeBootstrapAsync(ulong ownId, ulong clusterId,
-        CancellationToken cancellation)
+    private async Task<IEnumerable<(string Url, RemoteCluster? Answer)>> AskBeforeBootstrapAsync(ClusterMember own,
+        ulong clusterId, CancellationToken cancellation)
     {
         RemoteCluster?[] running = await AskEachAsync(s_queryTimeout, cancellation).ConfigureAwait(false);
-        if (running.Any(cluster => cluster?.HasSeenStart(ownId) == true))
+        if (running.FirstOrDefault(cluster => cluster?.HasSeenStart(own.Id) == true) is { } witness)
         {
-            throw StartErrors.AlreadyStarted(ownId, options);
+            throw await RefuseStartedAsync(own, witness.ClusterId, cancellation).ConfigureAwait(false);
         }
 
         foreach ((string url, RemoteCluster? other) in _otherUrls.Zip(running))
@@ -183,7 +184,7 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
         {
             throw new BootstrapException($"error validating peerURLs {described}: member count is unequal")
             {
-                Advice = StartErrors.Mismatch(remote.Members, options),
+                Advice = await ExplainMismatchAsync(remote, cancellation).ConfigureAwait(false),
             };
         }
 
@@ -210,13 +211,13 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
                     $"error validating peerURLs {described}: PeerURLs: no match found for existing member "
                     + $"({member.HexId}, [{string.Join(' ', member.PeerUrls)}]), last resolver error (<nil>)")
                 {
-                    Advice = StartErrors.Mismatch(remote.Members, options),
+                    Advice = await ExplainMismatchAsync(remote, cancellation).ConfigureAwait(false),
                 };
             }
 
             if (found.Name == options.Name && member.HasPublished)
             {
-                throw StartErrors.AlreadyStarted(member.Id, options);
+                throw await RefuseStartedAsync(member, remote.ClusterId, cancellation).ConfigureAwait(false);
             }
 
             left.Remove(found);
@@ -224,6 +225,28 @@ internal sealed class FirstStartChecks(MemberOptions options, IPeerTransport tra
         }
 
         return [.. members];
+    }
+
+    private async Task<string?> ExplainMismatchAsync(RemoteCluster remote, CancellationToken cancellation)
+    {
+        IReadOnlyList<string> urls = _initial.UrlsOf(options.Name);
+        return remote.Members.FirstOrDefault(member => member.HasPublished && member.IsAtAnyOf(urls)) is { } started
+            ? (await RefuseStartedAsync(started, remote.ClusterId, cancellation).ConfigureAwait(false)).Advice
+            : StartErrors.Mismatch(remote.Members, options);
+    }
+
+    /// <summary>
+    /// Returns the error for flags that select a member which has run before. They may have been copied from that member. So its
+    /// removal is advised only if this process advertises its address, and it does not respond there.
+    /// </summary>
+    private async Task<BootstrapException> RefuseStartedAsync(ClusterMember started, ulong clusterId,
+        CancellationToken cancellation)
+    {
+        bool responds = await transport.AskAsync(started.PeerUrls, cancellation, s_queryTimeout,
+            accepts: told => told.ClusterId == clusterId && !told.IsFromPeerOf(started.Id)).ConfigureAwait(false) is not null;
+        bool isInItsPlace = !responds && (started.IsAtAnyOf(options.PeerUrls) || await InitialCluster.DifferenceAsync(
+            started.PeerUrls, options.PeerUrls, options.ResolveUrl, cancellation).ConfigureAwait(false) is null);
+        return isInItsPlace ? StartErrors.AlreadyStarted(started.Id, options) : StartErrors.NameInUse(started, responds, options);
     }
 
     /// <summary>

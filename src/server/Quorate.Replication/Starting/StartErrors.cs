@@ -23,6 +23,31 @@ internal static class StartErrors
         };
 
     /// <summary>
+    /// Returns the error for a member without data whose flags select a member that runs, or may run, somewhere else.
+    /// </summary>
+    /// <param name="responds">Whether that member has just responded at its peer URL.</param>
+    public static BootstrapException NameInUse(ClusterMember namesake, bool responds, MemberOptions options)
+    {
+        string urls = string.Join(',', options.PeerUrls);
+        string? listed = options.InitialCluster.Where(each => each.Name != options.Name)
+            .FirstOrDefault(each => each.PeerUrls.Intersect(options.PeerUrls).Any()).Name;
+        string remedy = "Give this member a --name and an --initial-advertise-peer-urls of its own, also in --initial-cluster";
+        if (listed is not null)
+        {
+            remedy = $"--initial-cluster has another name for {urls}, so start this member with `--name={listed}`";
+        }
+
+        return new($"member {namesake.Id:x} has already been bootstrapped")
+        {
+            HasRunBefore = true,
+            Advice = responds ? $"--name={options.Name} belongs to {namesake.Label}, which is running. {remedy}"
+                : $"--name={options.Name} belongs to {namesake.Label}, but this member advertises {urls}. {remedy}. If it is "
+                    + $"{options.Name} itself, correct --data-dir; if its data is lost, see "
+                    + "docs/operations/runbooks/lost-member.md",
+        };
+    }
+
+    /// <summary>
     /// Returns the error for a member that was just restored, although a peer knows that a member with its id has run.
     /// </summary>
     public static BootstrapException RestoredBesideOldMember(ulong id, MemberOptions options, string url) =>
@@ -83,14 +108,14 @@ internal static class StartErrors
     };
 
     /// <summary>Returns the steps with which an operator lets a removed member join again under a new id.</summary>
-    public static string Rejoin(MemberOptions options)
-    {
-        string log = string.IsNullOrEmpty(options.WalDirectory) ? "" : $" and {options.WalDirectory}";
-        return options.UsesJoin
-            ? $"move {options.DataDirectory}{log} away, and start this member again: with --join, an empty member adds itself"
-            : $"run `{Add(options)}`, move {options.DataDirectory}{log} away, and start this member with the settings that "
-                + "`member add` prints";
-    }
+    public static string Rejoin(MemberOptions options) => options.UsesJoin
+        ? $"move {Directories(options)} away, and start this member again: with --join, an empty member adds itself"
+        : $"run `{Add(options)}`, move {Directories(options)} away, and start this member with the settings that "
+            + "`member add` prints";
+
+    public static string Directories(MemberOptions options) =>
+        string.IsNullOrEmpty(options.WalDirectory) ? options.DataDirectory
+            : $"{options.DataDirectory} and {options.WalDirectory}";
 
     /// <summary>Explains why --initial-cluster does not match the members of the running cluster.</summary>
     public static string Mismatch(IReadOnlyList<ClusterMember> running, MemberOptions options)
@@ -106,11 +131,6 @@ internal static class StartErrors
                 + $"settings that it prints{unstarted}";
         }
 
-        if (own.HasPublished)
-        {
-            return AlreadyStarted(own.Id, options).Advice!;
-        }
-
         // Names only have to be distinct: members are matched by their URLs.
         string NameOf(ClusterMember member) =>
             member.IsStarted && member.Name != options.Name && running.Count(other => other.Name == member.Name) == 1
@@ -123,7 +143,7 @@ internal static class StartErrors
             + $"`--initial-cluster={complete}`";
     }
 
-    private static string Replace(ulong id, MemberOptions options) =>
+    public static string Replace(ulong id, MemberOptions options) =>
         $"run `etcdctl member remove {id:x}`, then {Rejoin(options)}";
 
     public static string Add(MemberOptions options) =>

@@ -57,6 +57,7 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
     /// <summary>Starts the periodic tasks that are due. Called on the member loop at every tick.</summary>
     public void Tick(RaftNode node)
     {
+        local.State.LastIndex = node.LogEntries.LastIndex;
         _publisher.PublishUnlessReady();
         FastForward();
         local.Silence.Tick();

@@ -29,7 +29,7 @@ public sealed class MixedRefusalTests
         await Eventually.HoldsAsync(() =>
             Task.FromResult(stray.Program!.Output.Contains($"cluster ID mismatch: {running.Host.PeerUrl} is of cluster ",
             StringComparison.Ordinal)), () => stray.Program!.Output);
-        Assert.Contains("--initial-cluster-state=existing", stray.Program!.Output, StringComparison.Ordinal);
+        Assert.Contains("run `etcdctl member add stray", stray.Program!.Output, StringComparison.Ordinal);
         Assert.False(stray.Program.HasExited);
         Assert.DoesNotContain("stray", await ctl.RunAsync("member", "list"), StringComparison.Ordinal);
     }

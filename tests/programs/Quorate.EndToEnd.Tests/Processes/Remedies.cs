@@ -9,13 +9,19 @@ public static partial class Remedies
     /// <summary>
     /// Waits until the member logs a message that contains the given text, and returns the fields of that log line.
     /// </summary>
-    public static async Task<IReadOnlyDictionary<string, string>> LineAsync(this ClusterMember member, string message)
+    public static Task<IReadOnlyDictionary<string, string>> LineAsync(this ClusterMember member, string message) =>
+        member.LineAsync(fields => fields["msg"].Contains(message, StringComparison.Ordinal), message);
+
+    /// <summary>Waits until the member logs a line whose fields fit, and returns them.</summary>
+    /// <param name="message">Describes the line if the wait fails.</param>
+    public static async Task<IReadOnlyDictionary<string, string>> LineAsync(this ClusterMember member,
+        Func<IReadOnlyDictionary<string, string>, bool> fits, string message)
     {
         Dictionary<string, string>? found = null;
         await Eventually.HoldsAsync(() =>
             {
                 found = member.Program!.Output.Split('\n').Where(line => line.StartsWith('{')).Select(Fields)
-                    .FirstOrDefault(fields => fields["msg"].Contains(message, StringComparison.Ordinal));
+                    .FirstOrDefault(fields => fits(fields));
                 return Task.FromResult(found is not null);
             },
             () => $"{member.Name} does not log \"{message}\":\n{member.Program!.Output}");

@@ -50,8 +50,7 @@ public sealed class RefusalTests
         string[] mismatches = [.. first.Lines.Where(line =>
             line.Contains($"cluster ID mismatch: {cluster[0].PeerUrl} is of cluster {old:x}", StringComparison.Ordinal))];
         Assert.InRange(mismatches.Length, 3, 10);
-        Assert.Contains(isRestart ? "start it with the data directory"
-            : "--initial-cluster-state=existing", mismatches[0], StringComparison.Ordinal);
+        Assert.Contains("has run in that cluster. To return to it, correct --data-dir", mismatches[0], StringComparison.Ordinal);
 
         Replace(cluster[1]);
         Replace(cluster[0]);

@@ -64,10 +64,13 @@ internal sealed class LeaderlessAdvice(MemberContext local)
                 _log.Local, ("remote-peer-id", refuser.Id.ToString("x")));
         }
 
-        if (missing.Length == others.Length && missing.FirstOrDefault(each => each.Cluster is not null) is { } foreign)
+        PeerAnswer? foreign = missing.Where(each => each.Cluster is not null)
+            .MaxBy(each => each.Cluster!.Report is { KnowsLeader: true });
+        if (missing.Length == others.Length && foreign is not null)
         {
             _log.Error("this member belongs to a different cluster than its peers; waiting for members of its own",
-                _log.Local, _log.Cluster, ("error", DescribeForeign(foreign.Member.PeerUrls[0], foreign.Cluster!)));
+                _log.Local, _log.Cluster, ("error", DescribeForeign(foreign.Member.PeerUrls[0], foreign.Cluster!)),
+                ("remedy", RemedyForForeign(foreign)));
             return;
         }
 
@@ -80,23 +83,15 @@ internal sealed class LeaderlessAdvice(MemberContext local)
         }
 
         _log.Warn("the cluster has no leader, because this member reaches no majority of the voters", _log.Local, _log.Cluster,
-            ("error", faults), ("remedy", Remedy(others)));
+            ("error", faults), ("remedy", foreign is null ? Remedy(others) : RemedyForForeign(foreign)));
     }
 
-    private string DescribeForeign(string url, RemoteCluster foreign)
-    {
-        if (foreign.ClusterId == local.ClusterId)
-        {
-            return $"history mismatch: {url} has lineage {foreign.Lineage}, this member {local.Lineage}; {Lineage.Advice}";
-        }
+    private string DescribeForeign(string url, RemoteCluster foreign) => foreign.ClusterId == local.ClusterId
+        ? $"history mismatch: {url} has lineage {foreign.Lineage}, this member {local.Lineage}"
+        : $"cluster ID mismatch: {url} is of cluster {foreign.ClusterId:x}, this member of {local.ClusterId:x}";
 
-        string remedy = local.IsRestart
-            ? "start it with the data directory that belongs to these members. If you want their data and not this "
-                + "member's, move this directory away, and add the member again"
-            : "to join them, register this member there by 'etcdctl member add', and start it with an empty data directory, with "
-                + "the --initial-cluster that this prints and --initial-cluster-state=existing";
-        return $"cluster ID mismatch: {url} is of cluster {foreign.ClusterId:x}, this member of {local.ClusterId:x}; {remedy}";
-    }
+    private string RemedyForForeign(PeerAnswer foreign) => foreign.Cluster!.ClusterId == local.ClusterId ? Lineage.Advice
+        : OtherClusterAdvice.For(local, foreign.Member, foreign.Cluster);
 
     private string DescribeMissing(ClusterMember peer, RemoteCluster? answer)
     {

@@ -102,13 +102,21 @@ internal sealed class PeerPoller(MemberContext local, LostDataCheck lostData, Ac
     /// </summary>
     private void ReportOtherClusters(PeerAnswer[] answers) => local.Findings.Report("lineages",
         answers.Where(each => each is { IsOurs: false, Cluster: not null }).Select(each => new Concern(ConcernKind.OtherCluster,
-            each.Member.Id, $"The server at {string.Join(',', each.Member.PeerUrls)} has "
-                + (each.Cluster!.ClusterId == local.ClusterId
-                    ? $"lineage {each.Cluster.Lineage}, and this cluster {local.Lineage}"
-                    : $"the data of cluster {each.Cluster.ClusterId:x}")
-                + ". It may hold the only copy of that data. Decide which data you want before you change any member: see "
-                + "docs/operations/runbooks/lineage-mismatch.md")),
+            each.Member.Id, DescribeOtherCluster(each.Member, each.Cluster!))),
         concern => local.Cluster.Members.ContainsKey(concern.MemberId) && !local.IsConnected(concern.MemberId));
+
+    private string DescribeOtherCluster(ClusterMember peer, RemoteCluster other)
+    {
+        if (OtherClusterAdvice.ForBlankPeer(local, peer, other) is { } remedy)
+        {
+            return $"Cluster {other.ClusterId:x} responds in place of {peer.Label}: {remedy}";
+        }
+
+        string data = other.ClusterId == local.ClusterId ? $"lineage {other.Lineage}, and this cluster {local.Lineage}"
+            : $"the data of cluster {other.ClusterId:x}";
+        return $"The server at {string.Join(',', peer.PeerUrls)} has {data}. It may hold the only copy of that data. Decide "
+            + "which data you want before you change any member: see docs/operations/runbooks/lineage-mismatch.md";
+    }
 
     private void ReportSilent(PeerAnswer[] answers)
     {
