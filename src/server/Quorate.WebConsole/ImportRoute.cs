@@ -42,6 +42,7 @@ internal static class ImportRoute
         result["prefix"] = planner.Scope.ToBase64();
         result["revision"] = head;
         result["digest"] = $"{planner.Digest}";
+        result["requestDigest"] = $"{planner.Digest with { Keys = null }}";
         result["count"] = planner.Count;
         return result;
     }

@@ -4,6 +4,7 @@ using System.Text.Json.Nodes;
 using System.Text.Json.Serialization.Metadata;
 using Google.Protobuf;
 using Quorate.Admin.Plans;
+using Quorate.CommandLine;
 using Quorate.Protocol.KeyValues;
 
 namespace Quorate.WebConsole;
@@ -33,13 +34,21 @@ internal static class PlanJson
             };
         }
 
+        if (step.Guard is { } guard)
+        {
+            json["guard"] = new JsonObject { ["key"] = guard.Key.ToBase64(), ["modified"] = $"{guard.ModRevision}" };
+        }
+
         return json;
     }
 
-    /// <summary>Returns the fields "notes" and "obstacles", in which the caller's own precede those of the review.</summary>
+    /// <summary>
+    /// Returns the fields "lastChange", "notes" and "obstacles". The caller's notes and obstacles precede those of the review.
+    /// </summary>
     public static async Task<JsonObject> OfReviewAsync(PlanReview review, IEnumerable<string> notes,
         IEnumerable<string> obstacles, CancellationToken cancellation) => new()
         {
+            ["lastChange"] = review.LastChange,
             ["notes"] = HealthVerdictJson.Texts([.. notes, .. review.Notes(OptionNames.Fields)]),
             ["obstacles"] =
                 HealthVerdictJson.Texts([.. obstacles, .. await review.FindObstaclesAsync(isPreview: true, cancellation)]),
@@ -57,6 +66,7 @@ internal static class PlanJson
             PlanAction.SkipDenied => "you may not write it, or another key of its lease",
             PlanAction.SkipTooLarge => "it is too large for a transaction",
             PlanAction.SkipOnlyCopy => "its old name does not get this value back",
+            PlanAction.SkipCopyDeleted => $"it was deleted under its new name, {GoText.Quote(step.Guard!.Key.Span)}",
             _ => "",
         },
     };
@@ -104,6 +114,8 @@ internal static class PlanJson
         {
             Heir = step.TryGetProperty("heir", out JsonElement heir)
                 ? new KeyValue { Key = ReadBytes(heir, "key"), Value = ReadBytes(heir, "value") } : null,
+            Guard = step.TryGetProperty("guard", out JsonElement guard)
+                ? new KeyValue { Key = ReadBytes(guard, "key"), ModRevision = ReadNumber(guard, "modified") } : null,
         };
     }
 
@@ -111,9 +123,12 @@ internal static class PlanJson
     {
         Key = key,
         Value = ReadBytes(pair, "value"),
-        Lease = long.Parse(pair.GetProperty("lease").ToString(), CultureInfo.InvariantCulture),
-        ModRevision = long.Parse(pair.GetProperty("modified").ToString(), CultureInfo.InvariantCulture),
+        Lease = ReadNumber(pair, "lease"),
+        ModRevision = ReadNumber(pair, "modified"),
     };
+
+    private static long ReadNumber(JsonElement parent, string name) =>
+        long.Parse(parent.GetProperty(name).ToString(), CultureInfo.InvariantCulture);
 
     private static ByteString ReadBytes(JsonElement parent, string name) =>
         UnsafeByteOperations.UnsafeWrap(parent.GetProperty(name).GetBytesFromBase64());

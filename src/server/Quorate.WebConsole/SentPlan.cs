@@ -40,7 +40,7 @@ internal static class SentPlan
         await foreach (PlanStep step in steps)
         {
             review.Add(step);
-            line.Add(step);
+            line.Add(step with { Guard = step.WithoutOldValues().Guard });
             bytes += (step.Now?.CalculateSize() ?? 0) + (step.Then?.CalculateSize() ?? 0) + (step.Heir?.CalculateSize() ?? 0);
             if (line.Count == StepsPerLine || bytes >= BytesPerLine)
             {

@@ -173,6 +173,7 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
             PlanAction.SkipDenied => ("skip", "denied"),
             PlanAction.SkipLeased => ("skip", "leased"),
             PlanAction.SkipOnlyCopy => ("skip", "onlyCopy"),
+            PlanAction.SkipCopyDeleted => ("skip", "copyDeleted"),
             _ => ("skip", "tooLarge"),
         };
         json.WriteString("type", type);
@@ -221,6 +222,8 @@ internal sealed class PlanOutput(PlanKind kind, CommandStreams terminal, bool is
             PlanAction.SkipLeased =>
                 $"skip    {key}  it has a lease in the {(step.Now is { Lease: not 0 } ? "cluster" : "file")}",
             PlanAction.SkipOnlyCopy => $"skip    {key}  its old name does not get this value back",
+            PlanAction.SkipCopyDeleted =>
+                $"skip    {key}  it was deleted under its new name, {GoText.Quote(step.Guard!.Key.Span)}",
             PlanAction.SkipDenied =>
                 $"skip    {key}  this user may not write it, or another key of its {LeaseName(step.Then!.Lease)}",
             _ => $"skip    {key}  it is too large for a transaction of this cluster (--max-request-bytes)",

@@ -24,4 +24,7 @@ internal enum PlanAction
 
     /// <summary>Skipped: the key is the copy that a rename has made, and the old name does not get its value back.</summary>
     SkipOnlyCopy,
+
+    /// <summary>Skipped: the key is the old name of a renamed key, which somebody has deleted under its new name.</summary>
+    SkipCopyDeleted,
 }

@@ -25,6 +25,7 @@ internal sealed class PlanFile : IDisposable
         _file.Write(stored.Now ?? new KeyValue(), (int)step.Action);
         _file.Write(step.Then ?? new KeyValue(), step.HasLeaseEnded ? 1 : 0);
         _file.Write(step.Heir ?? new KeyValue(), 0);
+        _file.Write(stored.Guard ?? new KeyValue(), 0);
     }
 
     /// <summary>Returns the steps in the order of their <see cref="PlanPosition"/>.</summary>
@@ -39,6 +40,7 @@ internal sealed class PlanFile : IDisposable
             yield return new PlanStep((PlanAction)action, IfExists(now), IfExists(then), hasLeaseEnded == 1)
             {
                 Heir = IfExists(_file.Read().Pair),
+                Guard = IfExists(_file.Read().Pair),
             };
         }
     }

@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Quorate.CommandLine;
 
 namespace Quorate.Admin.Plans;
@@ -7,6 +8,8 @@ internal sealed class PlanLeaseCounts
 {
     private const string Owners = "which may be that of a lock or a registration";
 
+    /// <summary>By lease, the keys that are created with it, and those that are not deleted because they have it.</summary>
+    private readonly Dictionary<long, (long Created, long Spared)> _byLease = [];
     private long _kept;
     private long _replaced;
     private long _madePermanent;
@@ -19,6 +22,15 @@ internal sealed class PlanLeaseCounts
     {
         _skippedForEnded += step.Action == PlanAction.SkipLeaseEnded ? 1 : 0;
         _skippedForLease += step.Action == PlanAction.SkipLeased ? 1 : 0;
+        if (step is { Action: PlanAction.Create, Then.Lease: not 0 and var given, HasLeaseEnded: false })
+        {
+            CollectionsMarshal.GetValueRefOrAddDefault(_byLease, given, out _).Created++;
+        }
+        else if (step is { Action: PlanAction.SkipLeased, Then: null, Now.Lease: var held })
+        {
+            CollectionsMarshal.GetValueRefOrAddDefault(_byLease, held, out _).Spared++;
+        }
+
         if (step.Writes)
         {
             _kept += step is { Then.Lease: not 0, HasLeaseEnded: false } ? 1 : 0;
@@ -40,6 +52,8 @@ internal sealed class PlanLeaseCounts
             (_kept, $"written with the same lease as {kind.Source}, and deleted when it ends"),
             (_skippedForEnded, $"skipped, because the lease has ended{See("--ended-leases")}"),
             (_skippedForLease, $"skipped, because of a lease, as a lock or a registration has{See("--leased-keys")}"),
+            (_byLease.Values.Sum(keys => Math.Min(keys.Created, keys.Spared)), "created beside a skipped key with the same "
+                + "lease. A key that was renamed then exists under both names; to avoid that, rename it back instead"),
             (_replaced, newLeaseTtl is { } ttl
                 ? $"written with one new lease of {GoText.Duration(ttl)}, because the old one {kind.WhyNoLease}"
                 : $"made permanent, because the lease {kind.WhyNoLease}"),

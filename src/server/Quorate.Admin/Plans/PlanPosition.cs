@@ -12,7 +12,7 @@ namespace Quorate.Admin.Plans;
 internal readonly record struct PlanPosition(int Phase, long Created, ByteString Key)
 {
     public static PlanPosition Of(PlanStep step) =>
-        new(PhaseOf(step), step.Guard is null ? (step.Then ?? step.Now)!.CreateRevision : 0, step.Key);
+        new(PhaseOf(step), step.Then?.CreateRevision ?? (step.Guard is null ? step.Now!.CreateRevision : 0), step.Key);
 
     /// <summary>Whether a step is written after the plan's puts, and so makes no room for them.</summary>
     public static bool IsLate(PlanStep step) =>

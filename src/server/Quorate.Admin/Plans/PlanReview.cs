@@ -31,6 +31,9 @@ internal sealed class PlanReview
 
     public bool HasKubernetesObjects => _kubernetesObjects > 0;
 
+    /// <summary>The latest revision at which somebody wrote a key that the plan overwrites, deletes or copies.</summary>
+    public long LastChange { get; private set; }
+
     /// <param name="newLeaseTtl">The TTL of the new lease for keys that cannot keep their own; null if they get no lease.</param>
     public static async Task<PlanReview> BeginAsync(LivePrefixClient live, PlanKind kind, TimeSpan? newLeaseTtl,
         CancellationToken cancellation) =>
@@ -46,6 +49,12 @@ internal sealed class PlanReview
         }
 
         _writes++;
+        LastChange = Math.Max(LastChange, step.Now?.ModRevision ?? 0);
+        if (step is { Then: not null, Guard: { } source })
+        {
+            LastChange = Math.Max(LastChange, source.ModRevision);
+        }
+
         _capacity.Add(step);
         if (_largest is null || PlanWriter.SizeOf(step) > PlanWriter.SizeOf(_largest))
         {

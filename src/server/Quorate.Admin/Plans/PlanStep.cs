@@ -17,7 +17,7 @@ internal sealed record PlanStep(PlanAction Action, KeyValue? Now, KeyValue? Then
 
     /// <summary>
     /// Another key that must be unchanged for this step to be written: the source of a copy, or the copy of a key that a rename
-    /// deletes.
+    /// deletes or that the way back creates again.
     /// </summary>
     public KeyValue? Guard { get; init; }
 

@@ -30,12 +30,20 @@ internal sealed class ReversePlanner(LivePrefixClient live, PlanKind kind, TimeS
             live.LookUpAsync(plan.Where(step => step.Writes), step => step.Key, PlanWriter.SizeOf, cancellation);
         PlanPosition? end = await FindEndAsync(keys, cancellation).ConfigureAwait(false);
         bool isSourceBack = false;
-        await foreach ((PlanStep planned, KeyValue? now) in keys.ConfigureAwait(false))
+        await foreach (((PlanStep planned, KeyValue? now), KeyValue? other) in WithOtherNames(keys, cancellation)
+            .ConfigureAwait(false))
         {
             bool isReached = end is not { } first || PlanPosition.Of(planned).Precedes(first);
             PlanStep? step = await StepAsync(planned, now, isReached, cancellation).ConfigureAwait(false);
             if (kind == PlanKind.Rename && planned.Then is null)
             {
+                if (step is { Writes: true })
+                {
+                    // The old name returns only while the key exists under its new name, so that no deletion is reverted.
+                    step = other is null ? step with { Action = PlanAction.SkipCopyDeleted, Guard = planned.Guard }
+                        : step with { Guard = other };
+                }
+
                 isSourceBack = step is null || step.Writes;
             }
             else if (kind == PlanKind.Rename && step is { Writes: true })
@@ -49,6 +57,12 @@ internal sealed class ReversePlanner(LivePrefixClient live, PlanKind kind, TimeS
             }
         }
     }
+
+    /// <summary>Adds to each step of a rename what its key's other name holds now. Other plans get null.</summary>
+    private IAsyncEnumerable<((PlanStep Planned, KeyValue? Now) Key, KeyValue? Other)> WithOtherNames(
+        IAsyncEnumerable<(PlanStep Planned, KeyValue? Now)> keys, CancellationToken cancellation) => kind == PlanKind.Rename
+        ? live.LookUpAsync(keys, key => key.Planned.Guard!.Key, key => key.Planned.Guard!.CalculateSize(), cancellation)
+        : keys.Select(key => (key, (KeyValue?)null));
 
     /// <summary>Returns the first step whose key nobody has written, so that the plan ended before it; null for none.</summary>
     /// <remarks>

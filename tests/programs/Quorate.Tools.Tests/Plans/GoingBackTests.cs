@@ -41,7 +41,7 @@ public sealed class GoingBackTests : IAsyncLifetime
     [InlineData("put p/a 1|del s/c", "s/a=1 s/b=2 s/d=4")]
     [InlineData("put p/a 1|put p/b 2|put p/c 3|put p/d 4|del s/a|del s/c", "p/c=3 s/a=1 s/b=2 s/d=4")]
     [InlineData("put p/a 1|put p/b 2|put p/c 3|put p/d 4|del s/a s/c|put s/a default", "p/a=1 s/a=default s/b=2 s/c=3 s/d=4")]
-    [InlineData("put p/a 1|put p/b 2|put p/c 3|put p/d 4|del s/a s/e|del p/d", "s/a=1 s/b=2 s/c=3 s/d=4")]
+    [InlineData("put p/a 1|put p/b 2|put p/c 3|put p/d 4|del s/a s/e|del p/d", "s/a=1 s/b=2 s/c=3")]
     [InlineData("put p/a 1|put p/b 2|del s/ --prefix", "p/a=1 p/b=2")]
     [InlineData("put p/a 1|put p/b 2|put p/c 3|put p/d 4|del s/a s/c|del p/d", "s/a=1 s/b=2 s/c=3 s/d=4")]
     public async Task A_rename_goes_back_without_reviving_a_deleted_source_or_removing_a_last_copy(string history, string state)
@@ -51,19 +51,45 @@ public sealed class GoingBackTests : IAsyncLifetime
         Assert.Equal(state, await StateAsync());
     }
 
+    /// <summary>The rename only has to delete s/b, because p/b is its copy already.</summary>
+    [Theory]
+    [InlineData("a", "p/b=2 s/b=2 s/c=3")]
+    [InlineData("b", "s/a=1@ s/c=3")]
+    public async Task A_key_that_was_deleted_under_its_new_name_is_named_and_stays_deleted(string name, string state)
+    {
+        await RunAllAsync("put s/a 1 --lease=7", "put s/b 2", "put s/c 3", "put p/b 2");
+        string output = await RunAsync("rename s/ p/ --prefix -y");
+        await RunAsync($"del p/{name}");
+
+        Assert.Contains($"skip    \"s/{name}\"  it was deleted under its new name, \"p/{name}\"",
+            await RunAsync($"{CommandsIn(output)[^1]} -y"));
+        Assert.Equal(state, await StateAsync());
+    }
+
+    [Fact]
+    public async Task A_key_that_is_deleted_under_its_new_name_while_the_way_back_is_reviewed_stays_deleted()
+    {
+        await RunAllAsync("put s/a 1", "put s/b 2", "rename s/ p/ --prefix -y");
+        await GoBackFromRenameAsync(meanwhile: () => _client.DeleteAsync("p/a"));
+        Assert.Equal("s/b=2", await StateAsync());
+    }
+
+    [Fact]
+    public async Task An_undo_says_that_it_leaves_a_renamed_key_with_a_lease_under_both_names()
+    {
+        await RunAllAsync("put p/old 1 --lease=7", "put p/other 2 --lease=8", "rename p/old p/new -y", "del p/other");
+        Assert.Contains("1 key will be created beside", await RunAsync("undo p/ --revision=3 --dry-run"));
+        Assert.DoesNotContain("beside", await RunAsync("undo p/ --revision=3 --leased-keys=overwrite --dry-run"));
+    }
+
     [Theory]
     [InlineData("del s/a")]
     [InlineData("put s/a theirs")]
     public async Task A_copy_stays_if_its_old_name_changes_while_the_way_back_is_reviewed(string change)
     {
         await RunAllAsync("put s/a 1", "put s/b 2", "put p/a 1", "put p/b 2");
-        using var keyboard = new Keyboard(() =>
-            change.StartsWith('d') ? _client.DeleteAsync("s/a") : _client.PutAsync("s/a", "theirs"));
-        var context = new PrefixCommandContext("etcdctl", MoveCommand.RenameFlags(CtlFlags.Define()), ["s/", "p/"],
-            new(TextWriter.Null, TextWriter.Null, keyboard), () => Task.FromResult(Patient.Client([.. _cluster.Endpoints])));
-        context.Flags.Parse(["--prefix", "--start-revision=3", "--reverse"], out _);
-
-        await Assert.ThrowsAsync<CommandException>(() => MoveCommand.RenameAsync(context));
+        await GoBackFromRenameAsync(
+            meanwhile: () => change.StartsWith('d') ? _client.DeleteAsync("s/a") : _client.PutAsync("s/a", "theirs"));
         Assert.Equal(["p/a"], (await _client.GetPrefixAsync("p/")).Select(pair => pair.KeyText));
     }
 
@@ -156,6 +182,16 @@ public sealed class GoingBackTests : IAsyncLifetime
 
     private static string[] CommandsIn(string output) =>
         [.. output.Split("\n  ETCDCTL_ENDPOINTS=")[1..].Select(rest => rest.Split('\n')[0].Split(" etcdctl ")[1])];
+
+    /// <summary>Expects that the change, which precedes the user's "yes", makes the command skip a key.</summary>
+    private async Task GoBackFromRenameAsync(Func<Task> meanwhile)
+    {
+        using var keyboard = new Keyboard(meanwhile);
+        var context = new PrefixCommandContext("etcdctl", MoveCommand.RenameFlags(CtlFlags.Define()), ["s/", "p/"],
+            new(TextWriter.Null, TextWriter.Null, keyboard), () => Task.FromResult(Patient.Client([.. _cluster.Endpoints])));
+        context.Flags.Parse(["--prefix", "--start-revision=3", "--reverse"], out _);
+        await Assert.ThrowsAsync<CommandException>(() => MoveCommand.RenameAsync(context));
+    }
 
     private async Task<string> RunAsync(string line, int code = 0)
     {
