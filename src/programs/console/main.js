@@ -1,16 +1,19 @@
-import { addressFault, ApiError } from './parts/api.js';
+import { addressFault, ApiError, refreshSession, session, UNAVAILABLE } from './parts/api.js';
 import { fromParameter } from './parts/bytes.js';
 import { fill, h } from './parts/dom.js';
-import { clearGaps, faultView, optional } from './parts/fault.js';
+import { clearGaps, faultView } from './parts/fault.js';
+import { holdHeight, isFailing, isInUse, load, releaseHeight, repeat, showPage } from './parts/frame.js';
 import { clusterView, identify } from './parts/identity.js';
-import { beginPage, drawAccount } from './parts/login.js';
+import { announceNewRights, beginPage, drawAccount } from './parts/login.js';
 import { isReadOnly } from './parts/mode.js';
 import { dismissDialogs, notify } from './parts/notice.js';
-import { mayChangeAny, mayReadAny, refreshRights, under } from './parts/rights.js';
-import { here, link } from './parts/route.js';
+import { mayChangeAny, mayMeasure, mayReadAny, refreshRights, under } from './parts/rights.js';
+import { here, link, redraw } from './parts/route.js';
+import { restoreWays } from './parts/ways.js';
 
 /**
- * A view fills the page until its signal ends it.
+ * A view fills the page, and keeps it current until its signal ends it. It returns when the page is drawn. If it throws, the
+ * frame shows the error, and may call it again.
  *
  * @typedef {(page: HTMLElement, parameters: URLSearchParams, signal: AbortSignal) => void | Promise<void>} View
  */
@@ -37,7 +40,7 @@ const views = {
     mayWrite: (prefix) => mayChangeAny(under(prefix)),
   },
   import: { title: 'Import', load: () => import('./views/import.js'), under: 'keys', mayWrite: () => mayChangeAny() },
-  sizes: { title: 'Sizes', load: () => import('./views/sizes.js') },
+  sizes: { title: 'Sizes', load: () => import('./views/sizes.js'), isOffered: mayMeasure },
   watch: { title: 'Watch', load: () => import('./views/watch.js'), isOffered: mayReadAny },
   leases: { title: 'Leases and locks', load: () => import('./views/leases.js') },
   users: { title: 'Users and roles', load: () => import('./views/users.js') },
@@ -47,23 +50,26 @@ const views = {
   maintenance: { title: 'Maintenance', load: () => import('./views/maintenance.js') },
 };
 
-const page = /** @type {HTMLElement} */ (document.getElementById('main'));
+const SESSION_INTERVAL = 2000;
+
 let leaving = new AbortController();
+let drawnAddress = '';
 
 /** @param {string} current */
 function drawNavigation(current) {
-  fill(
-    /** @type {HTMLElement} */ (document.getElementById('nav')),
-    Object.entries(views)
-      .filter(([, each]) => !each.under && (each.isOffered?.() ?? true))
-      .map(([name, each]) => h('a', { href: link(name), 'aria-current': name === current && 'page' }, each.title)),
-  );
-  document.querySelector('#nav [aria-current=page]')?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
+  const nav = /** @type {HTMLElement} */ (document.getElementById('nav'));
+  const links = Object.entries(views)
+    .filter(([, each]) => !each.under && (each.isOffered?.() ?? true))
+    .map(([name, each]) => h('a', { href: link(name), 'aria-current': name === current && 'page' }, each.title));
+  if (links.length !== nav.children.length || links.some((each, index) => !each.isEqualNode(nav.children[index]))) {
+    fill(nav, links);
+    nav.querySelector('[aria-current=page]')?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
+  }
 }
 
-async function draw() {
+function draw() {
   if (addressFault) {
-    fill(page, faultView(new Error(addressFault)));
+    showPage(faultView(new Error(addressFault)));
     return;
   }
 
@@ -72,47 +78,107 @@ async function draw() {
   leaving.abort();
   leaving = new AbortController();
   dismissDialogs();
-  clearGaps();
   beginPage();
   const { signal } = leaving;
   const current = known.under ?? (views[place.view] ? place.view : 'members');
   document.title = `${known.title} – Quorate console`;
   drawNavigation(current);
-  const couldRead = mayReadAny();
-  const [{ view }] = await Promise.all([known.load(), optional('your rights', refreshRights())]);
-  drawAccount();
-  void identify().then(() => fill(/** @type {HTMLElement} */ (document.getElementById('cluster')), clusterView()));
-  if (signal.aborted) {
-    return;
+  if (location.hash === drawnAddress) {
+    holdHeight();
+  } else {
+    releaseHeight();
   }
 
-  if (mayReadAny() !== couldRead) {
-    drawNavigation(current);
-  }
+  drawnAddress = location.hash;
+  showPage(h('p', { class: 'loading' }, 'Loading…'));
+  let attempt = new AbortController();
+  void load(() => {
+    attempt.abort();
+    attempt = new AbortController();
+    return drawView(known, current, place.parameters, AbortSignal.any([signal, attempt.signal]));
+  }, signal);
+}
+
+/**
+ * @param {Page} known
+ * @param {string} current The entry of the navigation.
+ * @param {URLSearchParams} parameters
+ * @param {AbortSignal} signal
+ */
+async function drawView(known, current, parameters, signal) {
+  clearGaps();
+
+  // A page can do without the rights, but not without its host. Browsers do not fetch a module again that has failed to load.
+  const areRightsKnown = await refreshRights().then(
+    () => !session.lacksLeader,
+    (error) => (error.isUnanswered ? Promise.reject(error) : false),
+  );
+  const { view } = await known.load().catch(() => {
+    throw new ApiError('This page could not be loaded. If that lasts, reload the tab.', UNAVAILABLE);
+  });
+  signal.throwIfAborted();
+  drawAccount();
+  drawNavigation(current);
+  restoreWays();
+  void drawCluster();
+  followSession(areRightsKnown, signal);
 
   // Each view gets a new element. A view that still waits for a response when the user leaves it can then not write into the next
   // one.
   const content = h('div');
-  fill(page, content);
-  if (!isReadOnly && known.mayWrite?.(fromParameter(place.parameters.get('prefix') ?? '')) === false) {
+  showPage(content);
+  if (!isReadOnly && known.mayWrite?.(fromParameter(parameters.get('prefix') ?? '')) === false) {
     fill(content, h('div', { class: 'head' }, h('h1', {}, known.title)), h('p', {}, 'You may not change these keys.'));
     return;
   }
 
-  try {
-    await view(content, place.parameters, signal);
-  } catch (error) {
-    if (!signal.aborted) {
-      content.append(faultView(/** @type {Error} */ (error)));
+  await view(content, parameters, signal);
+}
+
+async function drawCluster() {
+  await identify();
+  fill(/** @type {HTMLElement} */ (document.getElementById('cluster')), clusterView());
+}
+
+/**
+ * While there is trouble, asks whether the cluster has a leader, which the frame shows. Afterwards, it reads the rights that
+ * could not be read during the trouble.
+ *
+ * @param {boolean} areRightsKnown
+ * @param {AbortSignal} signal
+ */
+function followSession(areRightsKnown, signal) {
+  const check = async () => {
+    if (session.lacksLeader || isFailing()) {
+      await refreshSession();
     }
-  }
+
+    if (areRightsKnown || session.lacksLeader) {
+      return;
+    }
+
+    const haveChanged = await refreshRights();
+    areRightsKnown = true;
+    if (signal.aborted) {
+      return;
+    }
+
+    if (!haveChanged) {
+      await drawCluster();
+    } else if (isInUse()) {
+      announceNewRights();
+    } else {
+      redraw();
+    }
+  };
+  void repeat(check, SESSION_INTERVAL, signal);
 }
 
 addEventListener('hashchange', draw);
 document.querySelector('.skip')?.addEventListener('click', (event) => {
   // Following this link would change the address, and "#main" names no view.
   event.preventDefault();
-  page.focus();
+  document.getElementById('main')?.focus();
 });
 addEventListener('unhandledrejection', (event) => {
   if (event.reason?.name !== 'AbortError') {

@@ -1,4 +1,4 @@
-import { call, session } from './api.js';
+import { call, ifError, session } from './api.js';
 import { compare, endOfPrefix, fromParameter, showText, toBase64, toBytes } from './bytes.js';
 import { administer } from './cluster.js';
 import { told } from './command.js';
@@ -80,11 +80,18 @@ export class AccountEditor {
   /** @param {string} user */
   async grantRole(user) {
     const held = this.shown.users.get(user) ?? [];
-    const offered = [...new Set([...this.shown.roles, 'root'])].filter((role) => !held.includes(role));
+    const offered = [...new Set([...this.shown.roles, ...POWERS.keys()])].filter((role) => !held.includes(role));
     const options = ['', ...offered].map((role) => h('option', { value: role }, role));
     const select = h('select', { required: true }, options);
-    await askForm(`Grant a role to ${showText(user)}`, [h('label', {}, 'Role', select)], { action: 'Grant' }, () => {
+    await askForm(`Grant a role to ${showText(user)}`, [h('label', {}, 'Role', select)], { action: 'Grant' }, async () => {
       const role = select.value;
+
+      // Of the reserved roles, only root can be granted without a record.
+      if (role !== 'root' && !this.shown.roles.includes(role)) {
+        await administer(() => call('/v3/auth/role/add', { name: role })).catch(ifError(/role name already exists/, null));
+        told('role', 'add', toBytes(role));
+      }
+
       const words = ['user', 'grant-role', toBytes(user), toBytes(role)];
       return this.change('user/grant', { user, role }, words, `Granted ${role} to ${user}.`);
     });

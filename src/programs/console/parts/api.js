@@ -13,6 +13,7 @@ import { fromBase64, toBase64 } from './bytes.js';
  */
 
 /** gRPC's status codes. */
+const DEADLINE_EXCEEDED = 4;
 export const PERMISSION_DENIED = 7;
 export const UNAVAILABLE = 14;
 const UNAUTHENTICATED = 16;
@@ -36,6 +37,17 @@ export class ApiError extends Error {
     this.isUnsent = isUnsent;
     /** Whether the refusal is from a member whose response the page can do without. The user is then not asked to log in. */
     this.isMinor = false;
+    /** Whether the host of the pages could not be reached. */
+    this.isUnanswered = false;
+  }
+
+  /** The cluster or the way to it is in trouble, so the same request may succeed later. */
+  get isTransient() {
+    return [DEADLINE_EXCEEDED, UNAVAILABLE].includes(this.code) || /timed out|deadline exceeded|no leader/.test(this.message);
+  }
+
+  get isDenied() {
+    return this.message.includes('permission denied');
   }
 
   /** Another attempt would only cost an audit record or a password hash. */
@@ -154,7 +166,7 @@ export async function withLogin(request) {
     try {
       return await request();
     } catch (error) {
-      if (error instanceof ApiError && error.message.includes('permission denied')) {
+      if (error instanceof ApiError && error.isDenied) {
         observer.onDenied();
       }
 
@@ -226,9 +238,10 @@ export const post = (path, body, { signal }) => withLogin(() => send(path, { ...
 
 /** @type {(path: string, request: RequestInit) => Promise<Response>} */
 async function send(path, request) {
-  const response = await fetch(host + path, request).catch((error) =>
-    Promise.reject(request.signal?.aborted ? error : new ApiError(`${origin} does not answer`, UNAVAILABLE)),
-  );
+  const response = await fetch(host + path, request).catch((error) => {
+    const unanswered = Object.assign(new ApiError(`${origin} does not answer`, UNAVAILABLE), { isUnanswered: true });
+    throw request.signal?.aborted ? error : unanswered;
+  });
   return response.ok ? response : Promise.reject(errorOf(await response.text(), response.status));
 }
 
@@ -312,7 +325,10 @@ export function errorOf(text, status) {
     const { message, error, code } = JSON.parse(text);
     return new ApiError(message ?? error?.message ?? error ?? text, code ?? error?.code ?? error?.grpc_code ?? 2);
   } catch {
-    return new ApiError(text.trim() || `HTTP status ${status}`, { 401: UNAUTHENTICATED, 404: 5 }[status] ?? 2);
+    return new ApiError(
+      text.trim() || `HTTP status ${status}`,
+      { 401: UNAUTHENTICATED, 404: 5 }[status] ?? (status > 501 ? UNAVAILABLE : 2),
+    );
   }
 }
 

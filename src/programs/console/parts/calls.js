@@ -76,10 +76,12 @@ export async function drawCalls(place, selection, { signal, isMinor, whenNone })
       hasOlder && h('p', { class: 'hint' }, 'Older calls match as well. ', !isMinor && more),
     );
   } catch (error) {
-    fill(
-      place,
-      h('p', { class: isUnsupported(error) ? 'hint' : 'fault' }, `Not known: ${/** @type {Error} */ (error).message}.`),
-    );
+    if (!isUnsupported(error)) {
+      fill(place);
+      throw error;
+    }
+
+    fill(place, notesView([`Not known: ${/** @type {Error} */ (error).message}.`]));
   }
 }
 

@@ -3,6 +3,7 @@ import { administer, judgedMembers } from './cluster.js';
 import { copyable, quote, tell, told } from './command.js';
 import { addAtGateway, callMember, planStartAtGateway } from './direct.js';
 import { fill, h } from './dom.js';
+import { dependsOn } from './identity.js';
 import { ask, confirm, inform, notify } from './notice.js';
 
 /**
@@ -47,13 +48,22 @@ export async function moveLeader(member) {
   notify(`${member.name} leads now.`);
 }
 
+/** @param {Member} member One that is about to leave the cluster. */
+const servingWarning = ({ decimal, name }) =>
+  dependsOn(decimal) &&
+  h(
+    'p',
+    { class: 'fault' },
+    `This console works through ${name}, and stops when ${name} is removed. Use that of another member.`,
+  );
+
 /** @param {Member} member */
 export async function remove(member) {
   const label = member.name || member.peerUrls.join(', ');
   const effect = `Member ${member.id} leaves the cluster, and its process ends.`;
   if (member.obstacle) {
     await inform(`${label} cannot be removed`, h('p', {}, member.obstacle));
-  } else if (await confirm(`Remove ${label}?`, 'Remove', h('p', {}, effect))) {
+  } else if (await confirm(`Remove ${label}?`, 'Remove', servingWarning(member), h('p', {}, effect))) {
     await administer(async () => {
       // The page may be many seconds old, above all while another member hangs.
       const obstacle = (await judgedMembers()).list.find(({ id }) => id === member.id)?.obstacle;
@@ -92,18 +102,23 @@ export async function add() {
     session.hasRoutes
       ? askForNewcomer(
           'Add a member',
-          ways,
+          [about(ways)],
           {},
           { 'Show the command': (each) => backend('members/join', each), 'Add it now': addNow },
         )
-      : askForNewcomer('Add a member', 'Unless it is a learner, it counts for the quorum at once.', {}, { Add: addNow }),
+      : askForNewcomer('Add a member', [about('Unless it is a learner, it counts for the quorum at once.')], {}, { Add: addNow }),
   );
 }
 
 /** @param {Member} member One that was added, and has not been started. The cluster does not know its name yet. */
 export const startCommand = ({ peerUrls: [peerUrl] }) =>
   showStart(
-    askForNewcomer('Start a member', 'It was added already.', { peerUrl, isAdded: true }, { 'Show the command': planStart }),
+    askForNewcomer(
+      'Start a member',
+      [about('It was added already.')],
+      { peerUrl, isAdded: true },
+      { 'Show the command': planStart },
+    ),
   );
 
 /** @param {Promise<{ name: string, command: string[] } | null>} answer */
@@ -135,6 +150,7 @@ export async function replace(old) {
   const ended = new AbortController();
   let isOver = false;
   const commands = h('div');
+  const hint = h('p', {}, 'Closing this dialog stops the replacement. The command at the bottom of the page continues it.');
   const progress = h('p', { role: 'status' });
   const fault = h('p', { class: 'fault', role: 'alert' });
 
@@ -154,16 +170,23 @@ export async function replace(old) {
       fill(fault);
       told('member', 'replace', old.id, `--name=${name}`, ...(peerUrl ? [`--peer-urls=${peerUrl}`] : []));
       backend('members/replace', { ...newcomer, member: old.decimal }, { signal: ended.signal, onProgress }).then(
-        () => ((isOver = true), onProgress({ text: `${name} has replaced ${old.name}` })),
+        () => {
+          isOver = true;
+          commands.hidden = hint.hidden = true;
+          onProgress({ text: `${name} has replaced ${old.name}` });
+        },
         (error) => {
           fill(fault, error.message);
           reject(error);
         },
       );
     });
-  if (await askForNewcomer(`Replace ${old.name}?`, effect, old.isUp ? {} : successorOf(old), { Replace: begin })) {
-    const hint = 'Closing this dialog stops the replacement. The command at the bottom of the page continues it.';
-    await inform(`Replacing ${old.name}`, commands, h('p', {}, hint), progress, fault);
+  if (
+    await askForNewcomer(`Replace ${old.name}?`, [servingWarning(old), about(effect)], old.isUp ? {} : successorOf(old), {
+      Replace: begin,
+    })
+  ) {
+    await inform(`Replacing ${old.name}`, commands, hint, progress, fault);
     if (!isOver) {
       notify(`The replacement of ${old.name} has stopped. etcdctl member replace continues it.`, 'error');
     }
@@ -182,6 +205,9 @@ function successorOf({ name, peerUrls: [peerUrl], clientUrls }) {
   return { name, peerUrl, clientUrl: clientUrls.find((url) => hostOf(url) === hostOf(peerUrl)) };
 }
 
+/** @param {string} text */
+const about = (text) => h('p', { class: 'about' }, text);
+
 /** @param {string[]} words Each flag after the first gets a line. */
 const commandView = (words) =>
   copyable(words.map((word, index) => (index > 1 && word.startsWith('--') ? '\\\n  ' : '') + quote(word)).join(' '));
@@ -199,7 +225,7 @@ const startView = (words) => [
 /**
  * @template {object} T
  * @param {string} title
- * @param {string} effect
+ * @param {import('./dom.js').Child[]} effect
  * @param {Partial<Newcomer> & { isAdded?: boolean }} known It is only proposed, except for the peer URL of an added member.
  * @param {Record<string, (newcomer: Newcomer) => Promise<T>>} actions By their buttons.
  * @returns {Promise<(T & { name: string }) | null>}
@@ -249,7 +275,7 @@ function askForNewcomer(title, effect, known, actions) {
       h(
         'form',
         { onsubmit: submit },
-        h('p', { class: 'about' }, effect),
+        effect,
         h('label', {}, isReplacement ? 'Name of the new member' : 'Name', name),
         h('label', {}, `Peer URL${optional}`, peer),
         h('label', {}, `Client URL${optional}`, client),

@@ -1,7 +1,8 @@
-import { ApiError, range, readDocument, UNAVAILABLE } from './api.js';
+import { ApiError, call, range, readDocument, UNAVAILABLE } from './api.js';
 import { observeMembers } from './direct.js';
 import { optional } from './fault.js';
 import { whilePending } from './notice.js';
+import { mayRead } from './rights.js';
 
 /**
  * The members as `etcdctl member status` sees them from the host of the pages.
@@ -85,6 +86,25 @@ const toStatus = (answer) => ({
 export const latestStatus = (all) =>
   all.flatMap((each) => each.status ?? []).sort((one, other) => other.applied - one.applied)[0];
 
+/** @type {(member: Member) => number} From 0 on; 0 if it has no quota, or does not tell. */
+export const quotaShare = ({ status, quotaUsed }) => (status?.quota ? (quotaUsed || status.size) / status.quota : 0);
+
+/**
+ * Only a refused write raises the alarm, so a database can be full without one, as after somebody has ended the alarm too early.
+ *
+ * @param {Member[]} all
+ * @returns {string | false} False if no voter is at its quota, or if an alarm says so.
+ */
+export function fullDatabaseWarning(all) {
+  const names = all.filter((each) => !each.isLearner && quotaShare(each) >= 1).map(({ name }) => name);
+  return (
+    names.length > 0 &&
+    !latestStatus(all)?.alarms.some(({ alarm }) => alarm === 'NOSPACE') &&
+    `The quota is used up at ${names.join(', ')}, so the next put raises the NOSPACE alarm. ` +
+      'Delete keys that you do not need, compact and defragment, or raise the quota.'
+  );
+}
+
 /**
  * The series of a member's metrics whose names begin so.
  *
@@ -124,7 +144,12 @@ export const administer = (send) => whilePending(sendWithQuorum(send));
 
 /** @type {<T>(send: () => Promise<T>) => Promise<T>} */
 async function sendWithQuorum(send) {
-  await range(new Uint8Array(), { countOnly: true, signal: AbortSignal.timeout(QUORUM_MS) }).catch(({ code, message }) => {
+  // A maintainer's read of a key would be refused and audited. Only Quorate has maintainers, and etcd 3.4 lists members locally.
+  const [key, signal] = [new Uint8Array(), AbortSignal.timeout(QUORUM_MS)];
+  const proof = mayRead({ key })
+    ? range(key, { countOnly: true, signal })
+    : call('/v3/cluster/member/list', { linearizable: true }, { signal });
+  await proof.catch(({ code, message }) => {
     if (!OTHER_REFUSALS.includes(code)) {
       throw new ApiError(`Nothing was changed, because the cluster may have no quorum: ${message}`, UNAVAILABLE);
     }

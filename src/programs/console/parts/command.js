@@ -1,5 +1,5 @@
 import { session } from './api.js';
-import { showText, toBytes, toText } from './bytes.js';
+import { counted, showText, toBytes, toText } from './bytes.js';
 import { fill, h } from './dom.js';
 
 /** What the user does is shown as the command that does the same, to learn from and to put into scripts. */
@@ -11,6 +11,9 @@ const ZERO_WARNING = '# No argument can contain a zero byte: ';
 
 /** @type {string[]} */
 const recent = [];
+
+/** @type {HTMLElement[]} */
+let waysBack = [];
 
 /** Whether the latest command is a change, after which its page has yet to be read again. */
 let isChangeFresh = false;
@@ -145,15 +148,22 @@ export function invocation(program = 'etcdctl', endpoint = session.endpoints) {
   return ['env', ...unset, program, ...flags].map(quote).join(' ');
 }
 
+/** @param {HTMLElement[]} items They lead the list "Earlier", and are never pushed out of it. */
+export function listWaysBack(items) {
+  waysBack = items;
+  draw();
+}
+
 function draw() {
   const place = document.getElementById('commands');
   if (place) {
-    const earlier = recent.slice(1).map((text) => h('li', {}, h('code', {}, text)));
+    const earlier = [...waysBack, ...recent.slice(1).map((text) => h('li', {}, h('code', {}, text)))];
+    const count = waysBack.length > 0 && `, with ${counted(waysBack.length, 'way')} back`;
+    const open = place.querySelector('details')?.open;
     fill(
       place,
-      h('code', {}, recent[0]),
-      copyButton(recent[0]),
-      earlier.length > 0 && h('details', {}, h('summary', {}, 'Earlier'), h('ul', {}, earlier)),
+      recent.length > 0 && [h('code', {}, recent[0]), copyButton(recent[0])],
+      earlier.length > 0 && h('details', { open }, h('summary', {}, 'Earlier', count), h('ul', {}, earlier)),
     );
   }
 }

@@ -1,4 +1,4 @@
-import { fromHex, showLines, toBytes, toHex, toParameter, toText } from './bytes.js';
+import { compare, fromHex, showLines, toBytes, toHex, toParameter, toText } from './bytes.js';
 import { diffView } from './diff.js';
 import { fill, h } from './dom.js';
 import { findJsonError, formatJson } from './json.js';
@@ -203,11 +203,7 @@ async function write(key, seen, value, formerLease) {
   }
 
   const overwrites = await ask('Somebody else saved first', (/** @type {(result: boolean | null) => void} */ close) => [
-    h(
-      'p',
-      {},
-      now ? `Revision ${now.modified} has another value than the one that you started from.` : 'The key was deleted meanwhile.',
-    ),
+    h('p', {}, describeConflict(seen, now)),
     h('p', {}, 'Lines with − are theirs, lines with + are yours:'),
     diffView(now?.value, value),
     h(
@@ -219,6 +215,20 @@ async function write(key, seen, value, formerLease) {
     ),
   ]);
   return overwrites ? write(key, now, value, formerLease) : overwrites === false;
+}
+
+/** @type {(seen: KeyValue | null, now: KeyValue | null) => string} */
+function describeConflict(seen, now) {
+  if (!now) {
+    return 'The key was deleted meanwhile.';
+  }
+
+  if (!seen || compare(seen.value, now.value) !== 0) {
+    return `Revision ${now.modified} has another value than the one that you started from.`;
+  }
+
+  const change = now.lease === seen.lease ? 'has written the key anew' : 'has changed its lease';
+  return `Revision ${now.modified} has the value that you started from, but somebody ${change}.`;
 }
 
 /** @param {Uint8Array} key Returns the parameters of its page, which keeps the separator of the current one. */

@@ -87,8 +87,8 @@ export async function makePermanent(seen) {
 const end = (seconds) => clock(Date.now() / 1000 + seconds);
 
 /** @type {(seen: KeyValue, lease: string) => ReturnType<typeof writeIfUnchanged>} */
-const attach = ({ key, modified }, lease) =>
-  writeIfUnchanged(key, modified, { request_put: { key: toBase64(key), ignore_value: true, lease } });
+const attach = (seen, lease) =>
+  writeIfUnchanged(seen.key, seen, { request_put: { key: toBase64(seen.key), ignore_value: true, lease } });
 
 const notifyChanged = () => notify('Somebody has written to the key meanwhile. Nothing was changed: look again.', 'error');
 

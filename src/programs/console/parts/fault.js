@@ -53,6 +53,6 @@ export const outageView = () =>
   h(
     'p',
     { class: 'fault', role: 'alert' },
-    'The cluster has no leader, as seen from this member, and may have lost its quorum. Nobody can log in until it has one. ',
-    'The log of the member names the missing voters, and the way back.',
+    'The cluster has no leader, as seen from this member, and may have lost its quorum. ',
+    'Until it has one, nobody can change anything or log in. The log of the member names the missing voters, and the way back.',
   );

@@ -6,7 +6,7 @@ import { optional } from './fault.js';
 /** A cluster has no name, and through tunnels all addresses look alike. So the pages identify it by its members and its ID. */
 
 const NAMES = 3;
-let [names, id] = ['', ''];
+let [names, id, servingMember] = ['', '', ''];
 
 /** Asks which cluster the host belongs to. Before a login, that would only be refused and audited. */
 export async function identify() {
@@ -15,7 +15,11 @@ export async function identify() {
   const all = members.flatMap((/** @type {{ name?: string }} */ { name }) => name || []).sort();
   names = all.slice(0, NAMES).join(', ') + (all.length > NAMES ? ', …' : '');
   id = header?.cluster_id ? toHexId(header.cluster_id) : '';
+  servingMember = header?.member_id ?? '';
 }
+
+/** @param {string} member Its decimal ID. Returns whether the console has no other way to the cluster. */
+export const dependsOn = (member) => member === servingMember && !session.endpoints.includes(',');
 
 export const clusterView = () =>
   h('div', { class: 'cluster' }, 'Cluster ', names && [h('bdi', {}, names), ' '], `at ${session.endpoints}`, id && `, ID ${id}`);

@@ -2,9 +2,11 @@ import { observer, requestToken, session } from './api.js';
 import { fill, h } from './dom.js';
 import { optional, outageView, showGap } from './fault.js';
 import { askForm } from './form.js';
+import { whileLoginIsOpen } from './frame.js';
 import { confirm, unfinished } from './notice.js';
 import { refreshRights } from './rights.js';
 import { redraw } from './route.js';
+import { forgetWays } from './ways.js';
 
 /**
  * Whether a call has been refused for lack of a login. The page does not ask the cluster whether authentication is on, because
@@ -24,12 +26,15 @@ observer.onDenied = async () => {
   if (!isCheckingRights) {
     isCheckingRights = true;
     if (await optional('your rights', refreshRights())) {
-      showGap('changed rights', 'Your rights have changed. ', h('button', { onclick: redraw }, 'Show what you may do now'));
+      announceNewRights();
     }
 
     isCheckingRights = false;
   }
 };
+
+export const announceNewRights = () =>
+  showGap('changed rights', 'Your rights have changed. ', h('button', { onclick: redraw }, 'Show what you may do now'));
 
 export const beginPage = () => void (asking = null);
 
@@ -50,6 +55,7 @@ async function logOut() {
   const loss = h('p', {}, 'Edits that are not saved are lost, and writes that are still running stop.');
   if (unfinished.size === 0 || (await confirm('Log out?', 'Log out', loss))) {
     unfinished.clear();
+    forgetWays();
     Object.assign(session, { token: '', password: null });
     document.body.replaceChildren();
     history.replaceState(null, '', location.pathname + location.search);
@@ -72,10 +78,11 @@ async function askForLogin(hasPageFailed) {
     location.protocol === 'https:' && h('p', { class: 'about' }, 'To be the user of a certificate, run etcdctl console.');
   const other = user && h('p', {}, h('button', { type: 'button', onclick: logOut }, 'Log in as somebody else'));
   const fields = [outageView(), h('label', {}, 'User', name), h('label', {}, 'Password', password), hint, other];
-  const isDone = await askForm('Log in', fields, { action: 'Log in' }, async () => {
+  const dialog = askForm('Log in', fields, { action: 'Log in' }, async () => {
     const login = { user: name.value, password: password.value };
     return Object.assign(session, login, { token: await requestToken(login.user, login.password) });
   });
+  const isDone = await whileLoginIsOpen(dialog);
   drawAccount();
   if (!isDone) {
     return false;

@@ -1,4 +1,4 @@
-import { backend, range } from './api.js';
+import { backend } from './api.js';
 import { counted, fromBase64, show, toBase64, toHexId, toParameter } from './bytes.js';
 import { diffView } from './diff.js';
 import { choice, fill, h, whenSeen } from './dom.js';
@@ -9,6 +9,7 @@ import { confirm, notify, whileUnfinished } from './notice.js';
 import { glance } from './previews.js';
 import { mayChange } from './rights.js';
 import { link } from './route.js';
+import { beginRun } from './ways.js';
 
 /**
  * The plan of an undo, an import or a way back. The host plans and writes with the code of the commands, and the page keeps the
@@ -27,10 +28,11 @@ import { link } from './route.js';
  * @property {Uint8Array} prefix
  * @property {string | false} [hint] It is shown above the plan.
  * @property {string} whenEmpty
- * @property {string} afterFailure
+ * @property {string | Node} afterFailure Tells how to continue.
  * @property {() => Promise<unknown>} [check] Fails if a key has changed, which then stops the plan instead of being skipped.
  * @property {() => Promise<string>} [grantLease] Returns the ID that replaces NEW_LEASE.
- * @property {(start: number) => string} [linkBack] Gets the revision before the first write.
+ * @property {import('./ways.js').Run} [run] Missing for a way back, which has none of its own.
+ * @property {() => void} [onDone]
  * @property {(isWriting: boolean) => void} [onWriting]
  */
 
@@ -88,24 +90,23 @@ export function planView({ steps, notes, obstacles }, job, signal) {
  * @param {AbortSignal} left
  * @returns {Promise<Step[]>} The steps that were skipped while writing, and then those that the plan has skipped.
  */
-async function write(steps, { title, action, prefix, afterFailure, check, grantLease, linkBack }, state, left) {
+async function write(steps, { title, action, prefix, afterFailure, check, grantLease, run, onDone }, state, left) {
   const writes = steps.filter((step) => step.action !== 'skip');
   const leftOut = steps.filter((step) => step.action === 'skip');
   const progress = h('p', {}, 'Writing…');
   fill(state, progress);
   const detach = () => notify(h('div', {}, h('strong', {}, title), state), 'running');
   left.addEventListener('abort', detach);
-  let [written, before] = [0, 0];
+  let [written, hasBegun] = [0, false];
+  /** @type {Awaited<ReturnType<typeof beginRun>> | undefined} */
+  let way;
   /** @type {Step[]} */
   const skipped = [];
   try {
     await check?.();
-
-    // The host cannot tell this revision, because the browser may send a request twice.
-    before = (await range(prefix, { countOnly: true })).revision;
-
-    // The way back comes before the first response, which may be lost although its keys were written.
-    const back = linkBack && h('a', { href: linkBack(before) }, `Undo this ${action.toLowerCase()}`);
+    way = run && (await beginRun(run));
+    hasBegun = true;
+    const back = way && h('a', { href: way.href }, `Undo this ${action.toLowerCase()}`);
     const showProgress = () => fill(progress, `Keys written: ${written} of ${writes.length}. `, back);
     showProgress();
     let lease = '';
@@ -128,17 +129,20 @@ async function write(steps, { title, action, prefix, afterFailure, check, grantL
       await backend('undo/write', { prefix: toBase64(prefix), steps: batch, isStrict: Boolean(check) }, { onProgress });
     }
 
+    way?.finish();
+    onDone?.();
     const count = skipped.length + leftOut.length;
     const exceptions = left.aborted ? `${counted(count, 'key')} that had to be skipped.` : 'these keys:';
     state.append(h('p', {}, count ? `Done, except for ${exceptions}` : 'Done.'));
   } catch (error) {
     state.append(faultView(/** @type {Error} */ (error)), h('p', {}, afterFailure));
-    if (!before) {
+    if (!hasBegun) {
       fill(progress, 'No key was written.');
     }
   }
 
   if (skipped.length === writes.length) {
+    way?.discard();
     fill(progress, 'No key was written.');
   }
 

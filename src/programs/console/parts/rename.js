@@ -1,12 +1,14 @@
-import { backend, range } from './api.js';
-import { counted, show, toParameter } from './bytes.js';
+import { backend } from './api.js';
+import { counted, fromBase64, show, toParameter } from './bytes.js';
 import { commandOf, toldChange } from './command.js';
 import { fill, h } from './dom.js';
 import { askForm, keyField } from './form.js';
 import { ask, filterWarning, inform, notify, whileUnfinished } from './notice.js';
 import { leasedKeysField, replaceLeases, stepView } from './plan.js';
-import { linkBackFromMove, moveRequest, moveWords } from './reverse.js';
-import { go, redraw } from './route.js';
+import { moveParameters, moveRequest, moveWords } from './reverse.js';
+import { mayChange, mayChangeAny, under } from './rights.js';
+import { go, link, redraw } from './route.js';
+import { beginRun } from './ways.js';
 
 /**
  * The dialogs that copy or rename a key or a folder: the new name, the plan, and the progress. The host plans and writes with the
@@ -16,8 +18,8 @@ import { go, redraw } from './route.js';
  * @typedef {import('./reverse.js').Move} Move
  * @typedef {import('./plan.js').Step} Step
  * @typedef {{ revision: number, digest: string, count: number, copied: number, skipped: number, overwritten: number }} Totals
- * @typedef {Move & Totals & { steps: Step[], notes: string[], isAtOnce: boolean, transactions: string }} Plan With only its
- *   first steps.
+ * @typedef {Move & Totals & { steps: Step[], notes: string[], isAtOnce: boolean, transactions: string, lastChange: number }}
+ *   Plan With only its first steps.
  * @typedef {{ copied: number, deleted: number }} Progress
  */
 
@@ -41,8 +43,11 @@ const verbOf = ({ isRename }) => (isRename ? 'Rename' : 'Copy');
 /** @param {Plan} plan A copy does not write the keys whose copies are there already. */
 const countOf = ({ isRename, count, copied }) => counted(isRename ? count : count - copied, 'key');
 
-/** @type {(move: Move, start: number) => HTMLElement} */
-const backLink = (move, start) => h('a', { href: linkBackFromMove(move, start) }, `Undo this ${verbOf(move).toLowerCase()}`);
+/** @param {Plan} plan */
+const writes = ({ isRename, copied, count }) => isRename || copied < count;
+
+/** @type {(move: Move, href: string) => HTMLElement} */
+const backLink = (move, href) => h('a', { href }, `Undo this ${verbOf(move).toLowerCase()}`);
 
 /** @param {Error} error */
 const sentenceOf = ({ message }) => message.replace(/^somebody/, 'Somebody').replace(/\.?$/, '.');
@@ -63,16 +68,15 @@ async function move(from, isRename, { isFolder, separator, filter }) {
     const request = { from, to: name.read(), isFolder, isRename, separator, leasedKeys: leases.read() };
     return readPlan(request, closed).finally(() => fill(state));
   });
-  const start = plan && (await carryOut(plan));
-  if (plan && start) {
+  const wayBack = plan && (await carryOut(plan));
+  if (plan && wayBack) {
     toldChange(commandOf(moveWords(plan, isRename && plan.overwritten > 0)));
     const skipped = plan.skipped ? ` Skipped ${counted(plan.skipped, 'key')} for a lease.` : '';
     const kept = !isRename && plan.copied ? ` Copies that were there already: ${plan.copied}.` : '';
-    const hasWritten = isRename || plan.copied < plan.count;
     const outcome = `${isRename ? 'Renamed' : 'Copied'} ${countOf(plan)}.${skipped}${kept} `;
 
-    // The page of changes can undo a single transaction later, so only the notice of longer work stays.
-    notify(h('span', {}, outcome, hasWritten && backLink(plan, start)), plan.isAtOnce ? 'done' : 'running');
+    // The user may have turned away during longer work, so its notice stays.
+    notify(h('span', {}, outcome, writes(plan) && backLink(plan, wayBack)), plan.isAtOnce ? 'done' : 'running');
     go(isFolder ? 'keys' : 'key', {
       [isFolder ? 'prefix' : 'key']: toParameter(plan.to),
       separator: separator !== '/' && separator,
@@ -82,6 +86,11 @@ async function move(from, isRename, { isFolder, separator, filter }) {
 
 /** @type {(move: Move, signal: AbortSignal) => Promise<Plan>} */
 async function readPlan(move, signal) {
+  const forbid = (/** @type {Uint8Array} */ name) => new Error(`You may not change ${show(name)}. Choose another name.`);
+  if (!mayChangeAny(move.isFolder ? under(move.to) : { key: move.to })) {
+    throw forbid(move.to);
+  }
+
   /** @type {Step[]} */
   let steps = [];
   const onProgress = (/** @type {Step} */ step) => steps.push(step);
@@ -90,6 +99,13 @@ async function readPlan(move, signal) {
     onProgress,
     onRetry: () => (steps = []),
   });
+  const forbidden = steps.find(
+    ({ action, key }) => ['create', 'update'].includes(action) && !mayChange({ key: fromBase64(key) }),
+  );
+  if (forbidden) {
+    throw forbid(fromBase64(forbidden.key));
+  }
+
   if (obstacles.length) {
     throw new Error(obstacles.join(' '));
   }
@@ -126,14 +142,15 @@ function confirmPlan(plan) {
  * Asks, and writes a plan behind a dialog that shows the progress. Closing that dialog stops the work.
  *
  * @param {Plan} plan
- * @returns {Promise<number | null>} The revision before its first write; null if it is not done.
+ * @returns {Promise<string | null>} The address of its way back; null if it is not done.
  */
 async function carryOut(plan) {
   if (!(await confirmPlan(plan))) {
     return null;
   }
 
-  const start = (await range(plan.from, { countOnly: true })).revision;
+  const parameters = moveParameters(plan);
+  const way = await beginRun({ identity: link('undo', parameters), parameters, prefix: plan.from, lastChange: plan.lastChange });
   const stop = new AbortController();
   const { revision, digest, isAtOnce } = plan;
   const request = { ...moveRequest(plan), revision, digest, isAtOnce, overwrites: plan.overwritten > 0 };
@@ -162,6 +179,7 @@ async function carryOut(plan) {
   const { error, transactions, warning } = await outcome;
   if (transactions) {
     // This cluster has lower limits. The user has agreed to one transaction, and is asked again.
+    way.discard();
     return carryOut({ ...plan, isAtOnce: false, transactions });
   }
 
@@ -170,13 +188,19 @@ async function carryOut(plan) {
       notify(warning, 'error');
     }
 
-    return start;
+    way.finish();
+    if (!writes(plan)) {
+      way.discard();
+    }
+
+    return way.href;
   }
 
   const isExact = REFUSALS.includes(error.code);
   const cause = error === stop.signal.reason ? 'You have stopped it.' : sentenceOf(error);
   redraw();
   if (isExact && !done.copied && !done.deleted) {
+    way.discard();
     notify(`${cause} Nothing was changed.`, 'error');
   } else if (plan.isAtOnce) {
     notify(`${cause} Either all of it was done or nothing: look at both names.`, 'error');
@@ -187,7 +211,7 @@ async function carryOut(plan) {
       h('p', {}, counts(), !isExact && ' More may have been written.'),
       h('p', {}, `No key is lost. To finish, ${verbOf(plan).toLowerCase()} ${show(plan.from)} to ${show(plan.to)} again.`),
       h('p', {}, 'If that plan overwrites a key, compare first: the value under the new name may be the newer one.'),
-      h('p', {}, backLink(plan, start)),
+      h('p', {}, backLink(plan, way.href)),
     );
   }
 

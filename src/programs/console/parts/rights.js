@@ -134,13 +134,19 @@ export const mayReadAny = () => !own || own.permissions.some((each) => each.read
 /** @param {Keys} keys Each write of the console compares first, and so needs permission to read as well. */
 export const mayChange = (keys) => !isReadOnly && mayRead(keys) && isGranted('writes', keys);
 
-/** @param {Keys} [keys] By default, all. */
-export function mayChangeAny(keys = under(new Uint8Array())) {
-  // If some key may be changed, the first such key begins the range or a permission.
+/** @type {(keys: Keys, isAllowed: (key: Keys) => boolean) => boolean} */
+function holdsForAny(keys, isAllowed) {
+  // If some key is allowed, the first such key begins the range or a permission.
   const { first, limit } = spanOf(keys);
   const starts = [first, ...(own?.permissions ?? []).map((each) => spanOf(each).first)];
-  return starts.some((key) => compare(key, first) >= 0 && isBefore(key, limit) && mayChange({ key }));
+  return starts.some((key) => compare(key, first) >= 0 && isBefore(key, limit) && isAllowed({ key }));
 }
+
+/** @param {Keys} [keys] By default, all. */
+export const mayChangeAny = (keys = under(new Uint8Array())) => holdsForAny(keys, mayChange);
+
+/** @param {Uint8Array} [prefix] An observer sees the sizes of all keys, and other users those of the keys that they may read. */
+export const mayMeasure = (prefix = new Uint8Array()) => hasRole(OBSERVER) || holdsForAny(under(prefix), mayRead);
 
 /** @param {Uint8Array[]} keys Those of a lease. Whoever may change them all may revoke it, and attach further keys. */
 export const mayUseLease = (keys) => mayChangeAny() && keys.every((key) => mayChange({ key }));

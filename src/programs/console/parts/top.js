@@ -2,7 +2,8 @@ import { backend } from './api.js';
 import { fromBase64, show } from './bytes.js';
 import { isUnsupported, notesView } from './calls.js';
 import { told } from './command.js';
-import { choice, fill, h, repeat } from './dom.js';
+import { choice, fill, h } from './dom.js';
+import { repeat } from './frame.js';
 import { keyHref, prefixHref } from './rights.js';
 import { link } from './route.js';
 import { LiveTable } from './table.js';
@@ -66,8 +67,8 @@ async function follow(place, seconds, sort, signal) {
     told('top', `--by=${by}`, `--window=${seconds}s`, `--sort=${sort}`);
   }
 
-  const [fault, about] = [h('p', { class: 'fault', role: 'alert' }), h('div', {}, notesView(['Reading…']))];
-  fill(place, fault, about);
+  const about = h('div', {}, notesView(['Reading…']));
+  fill(place, about);
   /** @type {Record<string, LiveTable<any>> | undefined} */
   let tables;
   const refresh = async () => {
@@ -99,7 +100,7 @@ async function follow(place, seconds, sort, signal) {
 
     fill(about, notesView([`Not known: ${error.message}.`]));
   };
-  await repeat(() => refresh().catch(explain), INTERVAL, signal, fault);
+  await repeat(() => refresh().catch(explain), INTERVAL, signal);
 }
 
 /** @type {(caption: string, titles: string[], isNumber: (index: number) => boolean) => LiveTable<[number, string[]]>} */

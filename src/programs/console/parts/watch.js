@@ -166,7 +166,7 @@ export async function follow(keys, from, { onEvents, onCompacted, onRewound, onS
       from = compacted + 1;
       onCompacted(compacted);
     } catch (reason) {
-      if (rewound.signal.aborted) {
+      if (rewound.signal.aborted || signal.aborted) {
         continue;
       }
 

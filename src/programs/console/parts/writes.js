@@ -1,5 +1,5 @@
 import { call, ifError, toKeyValue } from './api.js';
-import { fromBase64, toBase64, toHexId } from './bytes.js';
+import { compare, fromBase64, toBase64, toHexId } from './bytes.js';
 import { toldPut } from './command.js';
 import { h } from './dom.js';
 import { confirm, whilePending } from './notice.js';
@@ -14,16 +14,38 @@ import { mayUseLease } from './rights.js';
 /** @type {(path: string, request: object) => Promise<any>} Makes a call that writes. The page shows it while it is pending. */
 export const write = (path, request) => whilePending(call(path, request));
 
+/** How often a write is tried while somebody keeps writing the same value. */
+const ATTEMPTS = 5;
+
 /**
- * Writes only if a key is still as the user saw it. A browser sends a request again if its connection closes before the response.
- * The condition then fails because of the first attempt, so a key that is already as the operation leaves it counts as written.
+ * Writes only if a key is still as the user saw it. Programs often write a value again, which is no conflict.
+ *
+ * @param {Uint8Array} key
+ * @param {KeyValue | null} seen
+ * @param {Parameters<typeof writeIfUnwritten>[2]} operation
+ */
+export async function writeIfUnchanged(key, seen, operation) {
+  let outcome = await writeIfUnwritten(key, seen?.modified ?? 0, operation);
+  for (let attempt = 1; attempt < ATTEMPTS && !outcome.done && outcome.now && isAsSeen(outcome.now, seen); attempt++) {
+    outcome = await writeIfUnwritten(key, outcome.now.modified, operation);
+  }
+
+  return outcome;
+}
+
+/** @type {(now: KeyValue, seen: KeyValue | null) => boolean} */
+const isAsSeen = (now, seen) => now.created === seen?.created && now.lease === seen.lease && compare(now.value, seen.value) === 0;
+
+/**
+ * A browser sends a request again if its connection closes before the response. The condition then fails because of the first
+ * attempt, so a key that is already as the operation leaves it counts as written.
  *
  * @param {Uint8Array} key
  * @param {number} modified The revision of the value that was seen; 0 for none.
  * @param {{ request_put?: Record<string, unknown>, request_delete_range?: object }} operation The request to make then.
  * @returns {Promise<{ done: boolean, revision: number, now: KeyValue | null }>} With what is there if the condition failed.
  */
-export async function writeIfUnchanged(key, modified, operation) {
+async function writeIfUnwritten(key, modified, operation) {
   const name = toBase64(key);
   const answer = await write('/v3/kv/txn', {
     compare: [{ key: name, target: 'MOD', result: 'EQUAL', mod_revision: String(modified) }],
@@ -60,7 +82,7 @@ export async function putValue(key, value, seen, formerLease) {
 
   const keepsLease = seen !== null && seen.lease !== '0';
   const request_put = { key: toBase64(key), value: toBase64(value), lease, ignore_lease: keepsLease };
-  const outcome = await writeIfUnchanged(key, seen?.modified ?? 0, { request_put });
+  const outcome = await writeIfUnchanged(key, seen, { request_put });
   if (outcome.done) {
     const attaching = lease === '0' ? [] : [`--lease=${toHexId(lease)}`];
     toldPut(key, value, keepsLease ? ['--ignore-lease'] : attaching);

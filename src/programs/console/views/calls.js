@@ -1,6 +1,7 @@
 import { fromParameter } from '../parts/bytes.js';
 import { drawCalls } from '../parts/calls.js';
 import { choice, fill, h } from '../parts/dom.js';
+import { load } from '../parts/frame.js';
 import { link } from '../parts/route.js';
 
 const ROWS = 100;
@@ -27,7 +28,7 @@ const HINTS = {
 };
 
 /** @type {import('../main.js').View} */
-export async function view(page, parameters, signal) {
+export function view(page, parameters, signal) {
   const key = h('input', { placeholder: 'all', value: parameters.get('key') ?? '' });
   const match = choice({ '': 'Prefix', 1: 'Exact' }, parameters.get('exact') ?? '');
   const user = h('input', { placeholder: 'all', value: parameters.get('user') ?? '' });
@@ -48,10 +49,16 @@ export async function view(page, parameters, signal) {
     fill(results, Object.hasOwn(HINTS, kind) && h('p', { class: 'hint' }, HINTS[kind]), list);
     await drawCalls(list, selection, { signal });
   };
+  let shown = new AbortController();
+  const show = () => {
+    shown.abort();
+    shown = new AbortController();
+    void load(draw, AbortSignal.any([signal, shown.signal]));
+  };
   const onsubmit = (/** @type {Event} */ event) => {
     event.preventDefault();
     history.replaceState(null, '', link('calls', chosen));
-    void draw();
+    show();
   };
   const labels = Object.entries({ Key: key, Match: match, Caller: user, Kind: kinds }).map((each) => h('label', {}, each));
   fill(
@@ -60,5 +67,5 @@ export async function view(page, parameters, signal) {
     h('form', { class: 'controls', onsubmit }, labels, h('button', {}, 'Show')),
     results,
   );
-  await draw();
+  show();
 }

@@ -75,7 +75,7 @@ export async function view(page, parameters, signal) {
       keys.push(show(key));
     }
   };
-  let [note, fault] = ['', ''];
+  let [compacted, fault] = [0, ''];
   for (let attempt = 1; first <= last; attempt++) {
     const end = await readChanges(under(prefix), first, last, add, signal);
     if (!end.compacted || attempt === 5) {
@@ -83,7 +83,7 @@ export async function view(page, parameters, signal) {
       break;
     }
 
-    [first, rows, note] = [end.compacted + 1, [], ` The changes up to revision ${end.compacted} are compacted.`];
+    [first, rows, compacted] = [end.compacted + 1, [], end.compacted];
   }
 
   if (signal.aborted) {
@@ -92,6 +92,9 @@ export async function view(page, parameters, signal) {
 
   tell(['changes', prefix, `--since-revision=${first}`, `--until-revision=${last}`]);
   const earlier = link('changes', { prefix: given.prefix, until: first - 1 });
+
+  // If the list is cut, there are changes between the compaction and its first row.
+  const note = compacted > 0 && first === compacted + 1 && ` The changes up to revision ${compacted} are compacted.`;
   const summary = `${rows.length ? 'The changes' : 'Nothing was changed'} from revision ${first} to ${last}.`;
   fill(
     state,

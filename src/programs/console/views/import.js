@@ -1,12 +1,12 @@
 import { backend, call, session } from '../parts/api.js';
-import { counted, fromBase64, fromParameter, show, size, toBase64, toBytes, toParameter } from '../parts/bytes.js';
+import { counted, fromBase64, fromParameter, show, size, toBase64, toParameter } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
 import { fill, h } from '../parts/dom.js';
 import { faultView } from '../parts/fault.js';
 import { startsWith } from '../parts/folders.js';
 import { isReadOnly } from '../parts/mode.js';
 import { leasedKeysField, planView, readPlan, replaceLeases } from '../parts/plan.js';
-import { linkBackFromImport } from '../parts/reverse.js';
+import { importParameters, importWords } from '../parts/reverse.js';
 import { link } from '../parts/route.js';
 
 /**
@@ -87,8 +87,8 @@ export function view(page, parameters, signal) {
  */
 async function plan(options, fields, signal) {
   const { file, prefix, destination, deletes, leasedKeys } = options;
-  const words = wordsOf(options);
-  told(...words);
+  const named = { ...options, name: file.name };
+  told(...importWords(named));
   if (file.size > session.maxImportBytes) {
     const limit = size(session.maxImportBytes);
     throw new Error(`This console imports at most ${limit}, and the file has ${size(file.size)}. Use the command below.`);
@@ -108,18 +108,18 @@ async function plan(options, fields, signal) {
   const title = `Import ${counted(found.count, 'key')}${scope.length ? ` under ${show(scope)}` : ''}`;
   const href = link('keys', { prefix: toParameter(scope) });
   const reviewed = { ...request, revision: found.revision, digest: found.digest };
-  const origin = {
-    title: `Undo the import of ${file.name}`,
-    route: 'import/plan',
-    request: reviewed,
+  const run = {
+    identity: `import ${found.requestDigest}`,
+    parameters: importParameters(named, { scope, revision: found.revision, digest: found.digest }),
     prefix: scope,
-    words: [...words, `--plan-revision=${found.revision}`, `--plan-digest=${found.digest}`],
+    lastChange: found.lastChange,
+    upload: request,
   };
   const job = {
     title,
     action: 'Import',
     check: () => backend('import/check', reviewed),
-    linkBack: (/** @type {number} */ start) => linkBackFromImport(origin, start),
+    run,
     prefix: scope,
     whenEmpty: 'The cluster has all of this already.',
     afterFailure: 'Show the plan again to see what is left, and to continue.',
@@ -130,19 +130,4 @@ async function plan(options, fields, signal) {
     scope,
     element: h('div', {}, h('h2', {}, h('a', { href }, h('bdi', {}, title))), planView(found, job, signal)),
   };
-}
-
-/** @param {Options} options */
-function wordsOf({ file, prefix, destination, deletes, leasedKeys }) {
-  const prefixes = [
-    { flag: 'prefix', value: prefix },
-    { flag: 'dest-prefix', value: destination },
-  ];
-  return [
-    'import',
-    toBytes(file.name),
-    ...prefixes.filter(({ value }) => value.length),
-    ...(deletes ? ['--delete'] : []),
-    ...(leasedKeys === 'skip' ? [] : [`--leased-keys=${leasedKeys}`]),
-  ];
 }

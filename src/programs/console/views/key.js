@@ -2,11 +2,12 @@ import { call, range } from '../parts/api.js';
 import { fromParameter, show, toBase64, toBytes, toHexId, toParameter } from '../parts/bytes.js';
 import { drawCalls } from '../parts/calls.js';
 import { commandOf, toldChange, toldPage } from '../parts/command.js';
-import { facts, fill, h, repeat } from '../parts/dom.js';
+import { facts, fill, h } from '../parts/dom.js';
 import { drawEditor, hasDraft, keyParameters, reopen } from '../parts/editor.js';
 import { giveTimeToLive, makePermanent, revoke } from '../parts/expiry.js';
 import { optional } from '../parts/fault.js';
 import { folderOf } from '../parts/folders.js';
+import { repeat } from '../parts/frame.js';
 import { confirm, notify } from '../parts/notice.js';
 import { offerExport, offerMoves } from '../parts/offers.js';
 import { drawPast, restore } from '../parts/past.js';
@@ -84,7 +85,9 @@ export async function view(frame, parameters, signal) {
   }
 
   const whenNone = 'Not known: none of the recent calls that you can see has changed this key.';
-  void drawCalls(calls, { key, kind: 'write,delete', limit: 5 }, { signal, isMinor: true, whenNone });
+  void drawCalls(calls, { key, kind: 'write,delete', limit: 5 }, { signal, isMinor: true, whenNone }).catch((error) =>
+    fill(calls, h('p', { class: 'fault' }, `Not known: ${error.message}.`)),
+  );
   if (!revision) {
     announceChanges(news, key, found.revision + 1, signal);
   }
@@ -140,7 +143,6 @@ function about(pair, known, signal) {
     return `revision ${revision}${time && `, ${time}`}`;
   };
   const lease = h('span', {}, toHexId(pair.lease));
-  const fault = h('div', { class: 'fault' });
   if (pair.lease !== '0') {
     void repeat(
       async () => {
@@ -154,7 +156,6 @@ function about(pair, known, signal) {
       },
       1000,
       signal,
-      fault,
     );
   }
 
@@ -162,7 +163,7 @@ function about(pair, known, signal) {
     ['Written', at(pair.modified)],
     ['Created', at(pair.created)],
     ['Version', pair.version],
-    ['Lease', pair.lease !== '0' && h('div', {}, lease, fault)],
+    ['Lease', pair.lease !== '0' && lease],
   ]);
 }
 
@@ -218,7 +219,7 @@ async function remove(key, seen) {
     return;
   }
 
-  const { done } = await writeIfUnchanged(key, seen.modified, { request_delete_range: { key: toBase64(key) } });
+  const { done } = await writeIfUnchanged(key, seen, { request_delete_range: { key: toBase64(key) } });
   if (done) {
     toldChange(commandOf(['del', key]));
     notify('The key was deleted. Its history is there until it is compacted.');

@@ -1,5 +1,5 @@
 import { range } from '../parts/api.js';
-import { counted, endOfPrefix, fromParameter, show, toBase64, toBytes, toParameter } from '../parts/bytes.js';
+import { after, concat, counted, endOfPrefix, fromParameter, show, toBase64, toBytes, toParameter } from '../parts/bytes.js';
 import { commandOf, toldChange, toldPage } from '../parts/command.js';
 import { fill, h, whenSeen } from '../parts/dom.js';
 import { keyParameters } from '../parts/editor.js';
@@ -48,7 +48,7 @@ export async function view(page, parameters, signal) {
       offerExport('Export', prefix, signal, state.filter),
       mayChangeAny() && h('a', { class: 'button', href: link('import', { prefix: state.prefix }) }, 'Import'),
       prefix.length > 0 && offerMoves(prefix, { isFolder: true, separator, filter: state.filter }),
-      mayChange(under(prefix)) && h('button', { onclick: () => removeAll(prefix, state.filter) }, 'Delete all'),
+      mayChange(under(prefix)) && h('button', { onclick: () => removeAll(prefix, separator, state.filter) }, 'Delete all'),
       mayChangeAny(under(prefix)) && h('button', { class: 'main', onclick: () => create(prefix) }, 'New key'),
     ),
     controls(state),
@@ -116,7 +116,7 @@ async function drawList(place, prefix, state, bar, signal) {
   const list = h('ul', { class: 'keys' });
   const end = h('div', { class: 'end', role: 'status' });
   const found = h('span');
-  const toggle = h('button', { onclick: () => ((isStopped = !isStopped), drawProgress(), load()) });
+  const toggle = h('button', { onclick: () => ((isStopped = !isStopped), drawProgress(), loadMore()) });
   let looked = 0;
   let [isLoading, isDone, isStopped] = [false, false, false];
   const drawProgress = () => {
@@ -147,18 +147,24 @@ async function drawList(place, prefix, state, bar, signal) {
     } catch (error) {
       isDone = true;
       drawProgress();
-      if (!signal.aborted) {
-        (filter ? list : end).before(faultView(/** @type {Error} */ (error)));
-        fill(end);
-      }
+      fill(end);
+      throw error;
     } finally {
       isLoading = false;
     }
   };
+
+  // The frame would answer a failure by starting the list anew, and the user would lose the keys that are listed already.
+  const loadMore = () => load().catch((error) => signal.aborted || (filter ? list : end).before(faultView(error)));
   drawProgress();
   fill(place, filter && h('div', { class: 'progress' }, toggle, bar, found), list, end);
-  whenSeen(end, load, signal);
-  await load();
+  whenSeen(end, loadMore, signal);
+  if (filter) {
+    // A search may run for minutes, and shows its own progress.
+    void loadMore();
+  } else {
+    await load();
+  }
 }
 
 /** @param {State} state */
@@ -226,12 +232,14 @@ function row({ key, pair, preview }, prefix, state, previews, signal) {
 /** @param {Uint8Array} prefix */
 async function create(prefix) {
   const name = keyField('Key', prefix);
-  const key = await askForm('New key', [name.element], { action: 'Write its value' }, () => {
+  const key = await askForm('New key', [name.element], { action: 'Write its value' }, async () => {
     if (!mayChange({ key: name.read() })) {
       throw new Error('You may not write this key.');
     }
 
-    return name.read();
+    const { count } = await range(name.read(), { countOnly: true });
+    const effect = h('p', {}, 'You can edit the value that it has, or choose another name.');
+    return (count === 0 || (await confirm('This key exists already', 'Edit it', effect))) && name.read();
   });
   if (key) {
     go('key', { ...keyParameters(key), edit: true });
@@ -240,9 +248,10 @@ async function create(prefix) {
 
 /**
  * @param {Uint8Array} prefix
+ * @param {string} separator
  * @param {string} filter
  */
-async function removeAll(prefix, filter) {
+async function removeAll(prefix, separator, filter) {
   const end = endOfPrefix(prefix);
   const { pairs, count, revision } = await range(prefix, { end, limit: 10, keysOnly: true });
   if (!count) {
@@ -254,6 +263,7 @@ async function removeAll(prefix, filter) {
     `Delete ${counted(count, 'key')}?`,
     'Delete',
     filterWarning(filter),
+    await longerNamesWarning(prefix, separator, count, revision),
     h('ul', {}, ...pairs.map((pair) => h('li', {}, h('bdi', {}, show(pair.key))))),
     count > pairs.length && h('p', {}, `and ${(count - pairs.length).toLocaleString('en')} more`),
     h('p', {}, `These are the keys at revision ${revision}. If one of them is written meanwhile, nothing is deleted.`),
@@ -261,6 +271,30 @@ async function removeAll(prefix, filter) {
   if (isSure) {
     await remove(prefix, end, revision);
   }
+}
+
+/**
+ * Says so if a prefix such as /svc has keys such as /svc2/a beside its own folder.
+ *
+ * @param {Uint8Array} prefix
+ * @param {string} separator
+ * @param {number} total The number of keys with the prefix.
+ * @param {number} revision
+ */
+async function longerNamesWarning(prefix, separator, total, revision) {
+  if (!prefix.length || show(prefix).endsWith(show(toBytes(separator)))) {
+    return null;
+  }
+
+  const folder = concat(prefix, toBytes(separator));
+  const parts = await Promise.all([
+    range(after(prefix), { end: folder, limit: 1, keysOnly: true, revision }),
+    range(endOfPrefix(folder), { end: endOfPrefix(prefix), limit: 1, keysOnly: true, revision }),
+  ]);
+  const count = parts[0].count + parts[1].count;
+  const [example] = parts.flatMap(({ pairs }) => pairs);
+  const text = `The prefix does not end with “${separator}”, so this includes ${counted(count, 'key')} with a longer name`;
+  return example && count < total && h('p', { class: 'fault' }, text, ', such as ', h('bdi', {}, show(example.key)), '.');
 }
 
 /**
@@ -283,9 +317,7 @@ async function remove(prefix, end, revision) {
   if (answer.succeeded || !remaining.kvs?.length) {
     toldChange(commandOf(['del', '--prefix', prefix]));
     const others = answer.succeeded ? '' : ' Any that you see now have been written since.';
-    notify(
-      deletion?.deleted ? `${Number(deletion.deleted).toLocaleString('en')} keys were deleted.` : `These keys are gone.${others}`,
-    );
+    notify(deletion?.deleted ? `Deleted ${counted(Number(deletion.deleted), 'key')}.` : `These keys are gone.${others}`);
     redraw();
   } else {
     notify('Somebody has written to these keys meanwhile. Nothing was deleted: look again.', 'error');

@@ -1,10 +1,11 @@
 import { preview, show, toHex } from '../parts/bytes.js';
 import { notesView } from '../parts/calls.js';
 import { toldPage } from '../parts/command.js';
-import { fill, h, repeat } from '../parts/dom.js';
+import { fill, h } from '../parts/dom.js';
+import { repeat } from '../parts/frame.js';
 import { revoke } from '../parts/expiry.js';
 import { LeaseReader } from '../parts/leases.js';
-import { isRestricted, keyHref, mayChangeAny } from '../parts/rights.js';
+import { isRestricted, keyHref, mayChangeAny, mayRead, under } from '../parts/rights.js';
 import { link } from '../parts/route.js';
 import { LiveTable } from '../parts/table.js';
 import { duration } from '../parts/times.js';
@@ -20,7 +21,7 @@ const INTERVAL = 2000;
 const PAGE = 20;
 
 /** @type {import('../main.js').View} */
-export async function view(page, parameters, signal) {
+export function view(page, parameters, signal) {
   const reader = new LeaseReader(signal);
   const wanted = Math.max(1, parseInt(parameters.get('page') ?? '') || 1);
   const summary = h('p', { class: 'summary' });
@@ -72,7 +73,6 @@ export async function view(page, parameters, signal) {
     ],
     ({ id }) => id,
   );
-  const fault = h('p', { class: 'fault', role: 'alert' });
   const head = h('div', { class: 'head' }, h('h1', {}, 'Leases and locks'), summary);
   const notes = h('div');
   const [previous, next] = ['Previous', 'Next'].map((title) => h('a', { class: 'button', hidden: true }, title));
@@ -86,7 +86,7 @@ export async function view(page, parameters, signal) {
     queues.update(filtered());
   };
   const controls = h('div', { class: 'controls' }, h('label', {}, 'Filter of locks', filter));
-  fill(page, head, fault, notes, controls, queues.element, leases.element, h('div', { class: 'buttons' }, previous, next));
+  fill(page, head, notes, controls, queues.element, leases.element, h('div', { class: 'buttons' }, previous, next));
   toldPage('lease', 'list');
   let mayList = true;
   const refuse = (/** @type {import('../parts/api.js').ApiError} */ error) => {
@@ -110,11 +110,14 @@ export async function view(page, parameters, signal) {
     await Promise.all([reader.read(shown, PAGE), reader.read(others, PAGE)]);
     const count = `${ids.length.toLocaleString('en')} ${ids.length === 1 ? 'lease' : 'leases'}`;
     fill(summary, mayList && count, pages > 1 && `, page ${number} of ${pages}`);
+    const isPartial = !mayList || !mayRead(under(new Uint8Array()));
     const missing = [
       omitted ? `Further locks that are left out: ${omitted}.` : '',
       unsearched ? `Locks may be missing: this member cannot list them, and ${unsearched} leases are yet to be searched.` : '',
+      isPartial ? 'Locks and elections on keys that you may not read are hidden.' : '',
       mayList ? '' : 'Listing leases needs permission to read all their keys, so locks may be missing too.',
     ];
+    queues.element.classList.toggle('partial', isPartial);
     fill(notes, notesView(missing.filter(Boolean)));
     Object.assign(previous, { hidden: number === 1, href: linkTo(number - 1) });
     Object.assign(next, { hidden: number === pages, href: linkTo(number + 1) });
@@ -122,7 +125,7 @@ export async function view(page, parameters, signal) {
     leases.update(shown.flatMap((id) => reader.known.get(id) ?? []).filter(({ left }) => left >= 0));
     queues.update(filtered());
   };
-  await repeat(refresh, INTERVAL, signal, fault);
+  void repeat(refresh, INTERVAL, signal);
 }
 
 /** @type {(lock: import('../parts/leases.js').Lock) => Place[]} */

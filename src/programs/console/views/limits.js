@@ -2,7 +2,8 @@ import { backend } from '../parts/api.js';
 import { fromBase64, show, size } from '../parts/bytes.js';
 import { isUnsupported, notesView } from '../parts/calls.js';
 import { told } from '../parts/command.js';
-import { fill, h, repeat } from '../parts/dom.js';
+import { fill, h } from '../parts/dom.js';
+import { repeat } from '../parts/frame.js';
 import { LiveTable } from '../parts/table.js';
 
 /** @typedef {{ kind: string, subject: string, max: number, used: number, refusals: number }} Limit */
@@ -18,7 +19,7 @@ function share({ used, max }) {
 }
 
 /** @type {import('../main.js').View} */
-export async function view(page, _, signal) {
+export function view(page, _, signal) {
   const table = new LiveTable(
     '',
     [
@@ -40,9 +41,8 @@ export async function view(page, _, signal) {
     ({ kind, subject }) => `${kind} ${subject}`,
   );
   const summary = h('p', { class: 'summary' });
-  const fault = h('p', { class: 'fault', role: 'alert' });
   const gaps = h('div');
-  fill(page, h('div', { class: 'head' }, h('h1', {}, 'Limits'), summary), fault, gaps, table.element);
+  fill(page, h('div', { class: 'head' }, h('h1', {}, 'Limits'), summary), gaps, table.element);
   told('limit', 'list');
   const update = async () => {
     const { limits, notes } = await backend('limits', {}, { signal }).catch((error) =>
@@ -58,5 +58,5 @@ export async function view(page, _, signal) {
     fill(gaps, notesView(notes));
     table.update(limits);
   };
-  await repeat(update, 1000, signal, fault);
+  void repeat(update, 1000, signal);
 }

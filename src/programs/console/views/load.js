@@ -1,7 +1,8 @@
 import { readDocument } from '../parts/api.js';
 import { size } from '../parts/bytes.js';
 import { series } from '../parts/cluster.js';
-import { fill, h, repeat } from '../parts/dom.js';
+import { fill, h } from '../parts/dom.js';
+import { repeat } from '../parts/frame.js';
 import { told } from '../parts/command.js';
 import { plot } from '../parts/plot.js';
 import { drawTop } from '../parts/top.js';
@@ -32,9 +33,8 @@ const HOUR = 1800;
 export async function view(page, parameters, signal) {
   const plots = h('div', { class: 'plots' });
   const top = h('section', { class: 'calls' });
-  const fault = h('p', { class: 'fault', role: 'alert' });
   const hint = h('p', { class: 'hint' });
-  fill(page, h('div', { class: 'head' }, h('h1', {}, 'Load')), top, h('h2', {}, 'This member'), fault, hint, plots);
+  fill(page, h('div', { class: 'head' }, h('h1', {}, 'Load')), top, h('h2', {}, 'This member'), hint, plots);
   told('endpoint', 'status', '--write-out=table');
   drawTop(top, parameters, signal);
   /** @type {Sample[]} */
@@ -46,7 +46,7 @@ export async function view(page, parameters, signal) {
     samples = keepsHistory ? JSON.parse((await record()) ?? '{}').samples : [...samples, await look()].slice(-HOUR);
     draw(plots, samples);
   };
-  await repeat(refresh, keepsHistory ? INTERVAL : OWN_INTERVAL, signal, fault);
+  void repeat(refresh, keepsHistory ? INTERVAL : OWN_INTERVAL, signal);
 }
 
 /** @returns {Promise<Sample>} From the metrics, as any member of etcd has them. */

@@ -1,9 +1,10 @@
 import { call, session } from '../parts/api.js';
 import { size, toHexId } from '../parts/bytes.js';
-import { administer, judgedMembers, latestStatus, metrics, series } from '../parts/cluster.js';
+import { administer, fullDatabaseWarning, judgedMembers, latestStatus, metrics, series } from '../parts/cluster.js';
 import { tell, told } from '../parts/command.js';
 import { callMember } from '../parts/direct.js';
-import { fill, h, repeat, save } from '../parts/dom.js';
+import { fill, h, save } from '../parts/dom.js';
+import { repeat } from '../parts/frame.js';
 import { actionButton, confirm, notify, whilePending } from '../parts/notice.js';
 import { ignoredRolesView, mayMaintain, mayTakeSnapshot } from '../parts/rights.js';
 import { receiveSnapshot } from '../parts/snapshot.js';
@@ -19,7 +20,9 @@ const MEMORY_ID = '120282395144825';
 
 /** @type {Record<string, string>} */
 const ADVICE = {
-  NOSPACE: 'Compact and defragment first: the alarm comes back while a database is above its quota, or memory is full.',
+  NOSPACE:
+    'Compact and defragment first. If that is not enough, delete keys and compact again, or raise the quota. ' +
+    'The alarm comes back while a database is above its quota, or memory is full.',
   CORRUPT: 'Replace the member first: its data differs from that of the others, and clients could read it.',
 };
 
@@ -28,8 +31,8 @@ const mayDefragment = (member) =>
   mayMaintain(member) && member.condition !== 'down' && (!member.isLearner || Boolean(member.quorateVersion));
 
 /** @type {import('../main.js').View} */
-export async function view(page, _, signal) {
-  const fault = h('p', { class: 'fault', role: 'alert' });
+export function view(page, _, signal) {
+  const full = h('p', { class: 'fault' });
   const revisions = h('p', { class: 'hint' });
   const revision = h('input', { type: 'number', min: 1, required: true });
   const alarms = new LiveTable(
@@ -68,7 +71,7 @@ export async function view(page, _, signal) {
   fill(
     page,
     h('div', { class: 'head' }, h('h1', {}, 'Maintenance')),
-    fault,
+    full,
     ignoredRolesView(),
     alarms.element,
     databases.element,
@@ -97,10 +100,11 @@ export async function view(page, _, signal) {
     }
 
     alarms.update(own.alarms.map((each) => ({ ...each, name: ownerOf(each.memberID) })));
+    fill(full, fullDatabaseWarning(all));
     const compacted = series(text, 'etcd_debugging_mvcc_compact_revision')[0]?.value ?? 0;
     fill(revisions, `The latest revision is ${own.revision}.`, compacted > 0 && ` The history begins at ${compacted}.`);
   };
-  await repeat(refresh, 1000, signal, fault);
+  void repeat(refresh, 1000, signal);
 }
 
 /** @param {Alarm} alarm */

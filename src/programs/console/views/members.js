@@ -1,9 +1,8 @@
-import { refreshSession } from '../parts/api.js';
 import { size } from '../parts/bytes.js';
-import { judgedMembers, latestStatus, metrics, series } from '../parts/cluster.js';
+import { fullDatabaseWarning, judgedMembers, latestStatus, metrics, quotaShare, series } from '../parts/cluster.js';
 import { copyable, invocation, told } from '../parts/command.js';
-import { fill, h, repeat } from '../parts/dom.js';
-import { outageView } from '../parts/fault.js';
+import { fill, h } from '../parts/dom.js';
+import { repeat } from '../parts/frame.js';
 import { mayAdminister } from '../parts/mode.js';
 import { actionButton } from '../parts/notice.js';
 import { mayMaintain } from '../parts/rights.js';
@@ -34,13 +33,12 @@ const STATES = {
 const SPARE = { id: '', decimal: '', isLearner: false, isLeader: false, isUp: false, lag: 0, obstacle: null, status: null };
 
 /** @type {import('../main.js').View} */
-export async function view(page, _, signal) {
+export function view(page, _, signal) {
   /** @type {Row[]} */
   let rows = [];
   let shownVerdict = '';
-  const verdictPlace = h('section', { class: 'verdict', role: 'status' }, outageView());
+  const verdictPlace = h('section', { class: 'verdict', role: 'status' });
   const summary = h('p', { class: 'summary' });
-  const fault = h('p', { class: 'fault', role: 'alert' });
   const changes = h('div');
   const past = h('details', { hidden: true }, h('summary', {}, 'Latest automatic changes'), changes);
   const all = () => rows.map((row) => row.member);
@@ -82,7 +80,7 @@ export async function view(page, _, signal) {
       },
       {
         title: 'Database',
-        cell: ({ member: { status, quotaUsed }, limitsOthers }) => status && databaseCell(status, quotaUsed, limitsOthers),
+        cell: ({ member, limitsOthers }) => member.status && databaseCell(member.status, quotaShare(member), limitsOthers),
         state: ({ member: { status, quotaUsed }, limitsOthers }) =>
           `${status?.size} ${quotaUsed} ${status?.quota} ${limitsOthers}`,
         isNumber: true,
@@ -108,18 +106,16 @@ export async function view(page, _, signal) {
     ({ member }) => member.id || member.peerUrls.join(),
   );
   const refresh = async () => {
-    const [{ list, verdict }, text] = await Promise.all([judgedMembers(), metrics()]).catch(async (error) => {
-      // If this fails too, the first error says why.
-      await refreshSession().catch(() => {});
-      shownVerdict = '';
-      fill(verdictPlace, outageView());
-      throw error;
-    });
-    const state = JSON.stringify([verdict?.summary, verdict?.concerns, verdict?.obstacles, verdict?.survivesZone]);
+    const [{ list, verdict }, text] = await Promise.all([judgedMembers(), metrics()]);
+    const full = fullDatabaseWarning(list);
+    const state = JSON.stringify([verdict?.summary, verdict?.concerns, verdict?.obstacles, verdict?.survivesZone, full]);
     if (state !== shownVerdict) {
       // Redraw only after a change, because redrawing would clear the text that the user has selected.
       shownVerdict = state;
-      fill(verdictPlace, verdict ? verdictView(verdict) : h('p', {}, 'For a verdict on this cluster, use etcdctl console.'));
+      fill(
+        verdictPlace,
+        verdict ? verdictView(verdict, full) : h('p', {}, 'For a verdict on this cluster, use etcdctl console.'),
+      );
     }
 
     rows = toRows(list, text);
@@ -151,13 +147,12 @@ export async function view(page, _, signal) {
           { class: 'main' },
         ),
     ),
-    fault,
     verdictPlace,
     table.element,
     past,
   );
   told('member', 'status');
-  await repeat(refresh, INTERVAL, signal, fault);
+  void repeat(refresh, INTERVAL, signal);
 }
 
 /**
@@ -245,17 +240,17 @@ function lagCell({ member, member: { lag } }) {
 
 /**
  * @param {import('../parts/cluster.js').Status} status
- * @param {number | undefined} quotaUsed
+ * @param {number} share Of the quota.
  * @param {boolean} limitsOthers
  */
-const databaseCell = (status, quotaUsed, limitsOthers) =>
+const databaseCell = (status, share, limitsOthers) =>
   h(
     'div',
     {},
     h('div', {}, size(status.size)),
     status.quota > 0 &&
       status.quota < Infinity &&
-      h('div', { class: 'about' }, `${Math.round((100 * (quotaUsed || status.size)) / status.quota)} % of the quota`),
+      h('div', { class: share >= 1 ? 'bad' : 'about' }, `${Math.round(100 * share)} % of the quota`),
     limitsOthers &&
       h('div', { class: 'bad', title: 'The lowest quota limits all members.' }, `lowest quota: ${size(status.quota)}`),
   );
@@ -303,11 +298,15 @@ function actions(row, all, refresh) {
 /** @param {Member[]} members Their leader serves the call. */
 const mayMoveLeader = (members) => mayMaintain(members.find((each) => each.isLeader));
 
-/** @param {import('../parts/cluster.js').Verdict} verdict */
-function verdictView({ summary, failureTolerance, concerns, obstacles, survivesZone }) {
-  const isGood = failureTolerance > 0 && !concerns.some(({ isFault }) => isFault);
+/**
+ * @param {import('../parts/cluster.js').Verdict} verdict
+ * @param {string | false} full The warning of a full database.
+ */
+function verdictView({ summary, failureTolerance, concerns, obstacles, survivesZone }, full) {
+  const isGood = failureTolerance > 0 && !full && !concerns.some(({ isFault }) => isFault);
   return [
     h('h2', { class: `state ${isGood ? 'good' : 'bad'}` }, `The cluster ${summary}${survivesZone ? ', or any one zone' : ''}`),
+    full && h('p', {}, full),
     ...concerns.flatMap(({ text, command }) => [
       h('p', {}, text + (command ? ':' : '.')),
       command && copyable(command.replace(/^etcdctl/, () => invocation())),

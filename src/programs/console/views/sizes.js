@@ -2,7 +2,7 @@ import { backend } from '../parts/api.js';
 import { compare, fromBase64, fromParameter, preview, size, toBase64, toParameter } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
 import { facts, fill, h } from '../parts/dom.js';
-import { keyHref, prefixHref } from '../parts/rights.js';
+import { keyHref, mayMeasure, prefixHref, readableView } from '../parts/rights.js';
 import { go, link } from '../parts/route.js';
 import { LiveTable } from '../parts/table.js';
 import { trail } from '../parts/trail.js';
@@ -46,16 +46,15 @@ export async function view(page, parameters, signal) {
     prefix.length > 0 && h('nav', { class: 'trail', 'aria-label': 'Path' }, top, trail(prefix, separator, state, 'sizes')),
     result,
   );
-  told('du', ...(state.separator ? [`--separator=${separator}`] : []), ...(prefix.length ? [prefix] : []));
-
-  const usage = await backend('sizes', { prefix: toBase64(prefix), separator }, { signal }).catch((error) => {
+  if (!mayMeasure(prefix)) {
     fill(summary);
-    fill(result, h('p', { class: 'fault', role: 'alert' }, error.message));
-  });
-  if (!usage) {
+    fill(result, readableView('sizes'));
     return;
   }
 
+  told('du', ...(state.separator ? [`--separator=${separator}`] : []), ...(prefix.length ? [prefix] : []));
+
+  const usage = await backend('sizes', { prefix: toBase64(prefix), separator }, { signal }).finally(() => fill(summary));
   const { total, prefixes, keys } = toTree(usage, state);
   fill(summary, `${size(total.bytes)} at revision ${usage.header.revision}`);
   const map = h('div', { class: 'treemap', role: 'group', 'aria-label': 'Treemap of the largest prefixes and keys' });

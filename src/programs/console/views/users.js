@@ -3,29 +3,35 @@ import { call } from '../parts/api.js';
 import { fromParameter, show, showText, toBytes } from '../parts/bytes.js';
 import { told } from '../parts/command.js';
 import { fill, h } from '../parts/dom.js';
-import { faultView, optional } from '../parts/fault.js';
+import { optional } from '../parts/fault.js';
+import { load } from '../parts/frame.js';
 import { mayAdminister } from '../parts/mode.js';
 import { BACKUP_READS, covers, nameOf, POWERS, readPermissions, verbsOf } from '../parts/permissions.js';
 import { isRestricted, onlyVisibleUser, refreshRights } from '../parts/rights.js';
-import { go, redraw } from '../parts/route.js';
+import { here, link, redraw } from '../parts/route.js';
 
 /** @typedef {import('../parts/permissions.js').Permission} Permission */
 
 const OFF = 'Authentication is off: every client may do everything. Turn it on with etcdctl auth enable.';
 
 /** @type {import('../main.js').View} */
-export async function view(page, parameters, signal) {
+export async function view(page, _, signal) {
+  const heading = h('h1', {}, 'Users and roles');
+  fill(page, h('div', { class: 'head' }, heading));
+
   // Before 3.5, etcd lacks this call.
   const readStatus = () =>
     call('/v3/auth/status', {}, { signal }).catch((error) => ([5, 12].includes(error.code) ? null : Promise.reject(error)));
   const isOn = isRestricted() ? { enabled: true } : await optional('whether authentication is on', readStatus());
-  let latest = 0;
+  let [latest, refreshing] = [0, new AbortController()];
 
   // A change may have taken the caller's own rights away.
-  const refresh = () =>
-    void refreshRights()
-      .then((haveChanged) => (haveChanged && !signal.aborted ? redraw() : draw()))
-      .catch((error) => fill(page, faultView(error)));
+  const refresh = () => {
+    refreshing.abort();
+    refreshing = new AbortController();
+    const work = async () => ((await refreshRights()) && !signal.aborted ? redraw() : draw());
+    void load(work, AbortSignal.any([signal, refreshing.signal]));
+  };
   const draw = async () => {
     const turn = ++latest;
     const accounts = await readPermissions(signal, onlyVisibleUser());
@@ -36,14 +42,14 @@ export async function view(page, parameters, signal) {
         h(
           'div',
           { class: 'head' },
-          h('h1', {}, 'Users and roles'),
+          heading,
           h('span', { class: 'summary' }),
           editor && h('button', { onclick: () => editor.addRole() }, 'Add a role'),
           editor && h('button', { class: 'main', onclick: () => editor.addUser() }, 'Add a user'),
         ),
         isOn && !isOn.enabled && h('p', { class: 'hint' }, OFF),
         editor && editorTables(editor),
-        overview(accounts, parameters),
+        overview(accounts, here().parameters, refresh),
       );
     }
   };
@@ -118,13 +124,14 @@ const accountTable = (caption, grants, rows) =>
 /**
  * @param {import('../parts/accounts.js').Accounts} accounts
  * @param {URLSearchParams} parameters
+ * @param {() => void} refresh
  */
-function overview({ users, roles: recorded, permissions }, parameters) {
+function overview({ users, roles: recorded, permissions }, parameters, refresh) {
   // Users can have the role root although the cluster has no record of it.
   const roles = [...new Set([...recorded, ...[...users.values()].flat()])];
   return [
     users.size === 0 && roles.length === 0 && h('p', {}, 'There are no users and no roles.'),
-    users.size > 0 && question(users, permissions, parameters.get('user') ?? '', parameters.get('key') ?? ''),
+    users.size > 0 && question(users, permissions, parameters.get('user') ?? '', parameters.get('key') ?? '', refresh),
     users.size > 0 &&
       matrix(
         'Users and their roles',
@@ -144,13 +151,15 @@ function overview({ users, roles: recorded, permissions }, parameters) {
  * @param {Permission[]} permissions
  * @param {string} user
  * @param {string} key
+ * @param {() => void} refresh Reads the accounts again, and answers the question in the address.
  */
-function question(users, permissions, user, key) {
+function question(users, permissions, user, key, refresh) {
   const who = h('select', {}, ...[...users.keys()].map((name) => h('option', { value: name, selected: name === user }, name)));
   const what = h('input', { value: key, required: true, spellcheck: false });
   const submit = (/** @type {Event} */ event) => {
     event.preventDefault();
-    go('users', { user: who.value, key: what.value });
+    history.replaceState(null, '', link('users', { user: who.value, key: what.value }));
+    refresh();
   };
   return h(
     'form',

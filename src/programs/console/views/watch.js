@@ -155,7 +155,7 @@ export async function view(page, parameters, signal) {
   };
   tell();
   tellCommand();
-  await follow(keys, from || last + 1, listeners, signal);
+  void follow(keys, from || last + 1, listeners, signal);
 }
 
 /**

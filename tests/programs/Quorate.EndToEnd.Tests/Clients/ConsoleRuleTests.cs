@@ -9,18 +9,35 @@ public sealed class ConsoleRuleTests
     [Interop]
     public Task Pages_write_only_what_was_asked_and_say_what_is_pending_or_stale() => RunAsync(Programs.Etcd,
         "showingAddsNobody", "leasesStay", "pendingWrites", "overdueMembers", "rewoundCluster", "localTimes", "longLists",
-        "oldComparison", "jsonWarnings", "unrecordedRoot", "emptyKey");
+        "oldComparison", "jsonWarnings", "unrecordedRoot", "emptyKey", "sameValue", "surprisingNames", "memberWarnings",
+        "hostReturns", "lateMembers", "scrollStays");
+
+    [Fact]
+    [Interop]
+    public Task Every_kind_of_plan_has_a_way_back_that_lasts_and_is_whole() => RunAsync(Programs.Etcd,
+        "enableAuthentication member", "everyWayBack", "changeBetweenRuns", "lastingWayBack", "changesBehindTheCut");
+
+    [Fact]
+    [Interop]
+    public async Task Every_page_is_marked_while_its_member_hangs_or_lacks_a_quorum_and_recovers_by_itself()
+    {
+        await ConsoleBrowser.RequireAsync();
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
+        await ConsoleBrowser.RunAsync(cluster.Members[0].Host.ClientUrl,
+            [$"everyOutage {string.Join(' ', cluster.Members.Select(member => member.Program!.Id))}"]);
+    }
 
     [Fact]
     [Interop]
     public Task A_member_offers_each_user_only_what_that_user_may_do() => RunAsync(Programs.Etcd,
-        "enableAuthentication member", "everyRole", "demotion", "adjoiningPermissions", "lockTable", "logOut");
+        "enableAuthentication member", "everyRole quorate", "demotion", "adjoiningPermissions", "lockTable", "logOut",
+        "cancelledLogin");
 
     /// <summary>Go etcd has no observers, and some of its releases tell their status only to root.</summary>
     [Fact]
     [Interop]
     public Task Etcdctl_offers_each_user_of_Go_etcd_only_what_that_user_may_do() => RunAsync(GoEtcd.Newest.Etcd,
-        "enableAuthentication etcdctl", "everyRole sizes members maintenance", "demotion", "adjoiningPermissions");
+        "enableAuthentication etcdctl", "everyRole go sizes members maintenance", "demotion", "adjoiningPermissions");
 
     [Theory]
     [Interop]

@@ -4,6 +4,7 @@ import * as access from './consoleAccess.mjs';
 import { finish } from './consoleBrowser.mjs';
 import * as calls from './consoleCalls.mjs';
 import * as failures from './consoleFailures.mjs';
+import * as frame from './consoleFrame.mjs';
 import * as incidents from './consoleIncidents.mjs';
 import * as keys from './consoleKeys.mjs';
 import * as maintenance from './consoleMaintenance.mjs';
@@ -17,12 +18,14 @@ import * as rules from './consoleRules.mjs';
 import * as tree from './consoleTree.mjs';
 import * as undo from './consoleUndo.mjs';
 import * as values from './consoleValues.mjs';
+import * as waysBack from './consoleWaysBack.mjs';
 import { enableAuthentication } from './consoleWork.mjs';
 
 const scenarios = {
   ...access,
   ...calls,
   ...failures,
+  ...frame,
   ...incidents,
   ...keys,
   ...maintenance,
@@ -36,6 +39,7 @@ const scenarios = {
   ...tree,
   ...undo,
   ...values,
+  ...waysBack,
   enableAuthentication,
 };
 for (const [name, ...rest] of process.argv.slice(6).map((words) => words.split(' '))) {

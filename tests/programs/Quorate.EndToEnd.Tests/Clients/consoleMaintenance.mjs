@@ -103,7 +103,7 @@ export async function quietLog(password) {
   await page.clock.install();
   for (const [place, content, polled] of [
     ['members', 'tbody tr', '/quorate/console/members'],
-    ['users', 'h1:text("Users and roles")'],
+    ['users', ':is(table, :text("There are no users"))'],
     ['maintenance', 'p:text("The latest revision")', '/quorate/console/members'],
     ['keys', 'form'],
     ['key?key=/none', 'p:text("Nothing is known")'],

@@ -110,6 +110,7 @@ export async function replace(old, name, url, state, flag) {
     assert.deepEqual(await names(), state === 'down' ? others : [...others, old].sort());
     start(`${await page.locator('dialog pre').first().textContent()} ${flag} --log-level=error`);
     await page.getByText(`${name} has replaced ${old}.`).waitFor();
+    assert.doesNotMatch(await page.getByRole('dialog').innerText(), /on its host|Closing this dialog/);
     await button(page, 'Close').click();
     await page.getByRole('heading', { name: 'The cluster can lose 1 more member' }).waitFor();
     assert.deepEqual(await names(), [...others, name].sort());

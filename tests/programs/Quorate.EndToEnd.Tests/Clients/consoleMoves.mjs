@@ -35,7 +35,7 @@ export async function moveKey() {
     await answer(page, 'Rename', /Somebody has changed "\/w\/one\/taken".* Nothing was changed\./);
 
     await plan(page, 'Rename…', '/elsewhere');
-    await dialog.getByText('permission denied').waitFor();
+    await dialog.getByText('You may not change /elsewhere.').waitFor();
     await button(dialog, 'Cancel').click();
     await sendTwice(page, '**/move/write');
     await plan(page, 'Rename…', '/w/one/\\xfeü');

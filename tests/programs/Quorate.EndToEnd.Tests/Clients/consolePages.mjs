@@ -203,10 +203,7 @@ export async function login(name, password) {
   const page = await open('members');
   await page.getByRole('dialog').getByLabel('User').waitFor();
   await page.keyboard.press('Escape');
-  await page.getByText('The page shows what was known last').waitFor();
-  const retry = page.getByText('Click on it to retry');
-  await Promise.all([page.waitForResponse('**/quorate/console/members'), retry.click()]);
-
+  await page.getByText('The cluster requires a login.').waitFor();
   assert.equal(await page.getByRole('dialog').count(), 0);
   await button(page, 'Log in').click();
   await page.keyboard.press('Escape');

@@ -166,11 +166,11 @@ export async function joinAndOutage(password, address) {
     await button(page.getByRole('dialog'), 'Remove').click();
     await page.getByText('Nothing was changed, because the cluster may have no quorum').waitFor();
     await page.reload();
-    await page.locator('.verdict', { hasText: 'no leader' }).waitFor();
+    await page.locator('.banner', { hasText: 'no leader' }).waitFor();
     const local = await open('members', {
         from: await serve(`--endpoints=${base}`, `--user=root:${password}`),
     });
-    await local.locator('.verdict', { hasText: 'no leader' }).waitFor();
+    await local.locator('.banner', { hasText: 'no leader' }).waitFor();
 }
 
 /** Hands leadership to the only follower, and back. */

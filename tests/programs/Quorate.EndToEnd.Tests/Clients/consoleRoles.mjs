@@ -47,7 +47,7 @@ function pagesOf(revisions) {
     'all keys': ['keys', `.keys li, ${refused}`],
     import: ['import', ':text("File from Export"), :text("You may not")'],
     members: ['members', 'tbody tr, .fault:text("denied")'],
-    sizes: ['sizes?prefix=/w/', '.sizes :is(dl, .fault)'],
+    sizes: ['sizes?prefix=/w/', `.sizes dl, .fault:text("denied"), ${refused}`],
     leases: ['leases', 'tbody.known'],
     users: ['users', ':text("Users and their roles")'],
     limits: ['limits', '.summary:not(:empty)'],
@@ -135,6 +135,20 @@ const forOwner = (folder) => ({
   [`${folder} undo`]: 'Undo',
 });
 
+const forReader = (folder) => ({
+  [`${folder} keys`]: 'Watch, Changes, Export',
+  ...Object.fromEntries(
+    ['key', 'old key', 'leased key', 'new key'].map((name) => [`${folder} ${name}`, 'Watch, Export its folder']),
+  ),
+});
+
+/** The users with reserved roles, and the entries of the navigation that they lack. */
+const RESERVED = {
+  oncall: { role: 'quorate-observer', lacks: ['Keys'] },
+  keeper: { role: 'quorate-maintainer', lacks: ['Keys', 'Sizes'] },
+  archivist: { role: 'quorate-backup', lacks: [] },
+};
+
 /** The actions of each page. A page that is missing has none. */
 const OFFERS = {
   root: {
@@ -159,19 +173,33 @@ const OFFERS = {
     leases: 'Revoke…',
   },
   oncall: {},
+  keeper: { maintenance: 'Defragment, Compact' },
+  archivist: {
+    ...forReader('/w/'),
+    ...forReader('/r/'),
+    'all keys': 'Watch, Changes, Export',
+    sizes: 'Browse',
+    maintenance: 'Download a snapshot',
+  },
 };
 
 /**
  * Each user opens each page, gets exactly the expected actions, and carries them out. Other scenarios carry out those that only
  * root gets.
  *
+ * @param {string} kind Whether the member runs Quorate or Go etcd, which gives no rights for reserved roles.
  * @param {...string} refusable Pages that the cluster may refuse to show, for reasons that a user's roles do not tell.
  */
-export async function everyRole(...refusable) {
+export async function everyRole(kind, ...refusable) {
   await call('/v3/auth/role/grant', { name: 'ann', perm: { permType: 'READ', ...keysOf('/r/') } });
-  await call('/v3/auth/role/add', { name: 'quorate-observer' });
-  await addUser('oncall', 'quorate-observer');
-  for (const [user, offers] of Object.entries(OFFERS)) {
+  const users = kind === 'go' ? ['root', 'ann', 'oncall'] : Object.keys(OFFERS);
+  for (const user of users) {
+    const [offers, reserved] = [OFFERS[user], RESERVED[user]];
+    if (reserved) {
+      await call('/v3/auth/role/add', { name: reserved.role });
+      await addUser(user, reserved.role);
+    }
+
     const page = await openAs(user, 'limits');
     let pages = pagesOf(await resetKeys());
     let visits = 0;
@@ -190,10 +218,10 @@ export async function everyRole(...refusable) {
       const isDenied = (await page.textContent('body')).includes('permission denied');
       assert.ok(!isDenied || refusable.includes(name), `${user} on ${name}`);
       for (const title of offered.filter((each) => SEQUELS[each] && name !== 'users')) {
-        const kind = user === 'root' ? title : `${pages[name][0].replace(/(\/.\/).*/, '$1')} ${title}`;
+        const action = user === 'root' ? title : `${pages[name][0].replace(/(\/.\/).*/, '$1')} ${title}`;
 
-        if (!tried.has(kind)) {
-          tried.add(kind);
+        if (!tried.has(action)) {
+          tried.add(action);
           await show(name);
           await actions
             .filter({ hasText: new RegExp(`^${title}$`) })
@@ -205,8 +233,13 @@ export async function everyRole(...refusable) {
       }
     }
 
-    const hasKeys = (await page.locator('#nav a').allTextContents()).includes('Keys');
-    assert.equal(hasKeys, user !== 'oncall');
+    const entries = await page.locator('#nav a').allTextContents();
+    const lacking = ['Keys', 'Sizes'].filter((title) => !entries.includes(title));
+    assert.deepEqual(lacking, reserved && kind === 'go' ? ['Keys', 'Sizes'] : (reserved?.lacks ?? []), user);
+    if (user === 'oncall') {
+      await show('leases');
+      await page.getByText('Locks and elections on keys that you may not read are hidden.').waitFor();
+    }
   }
 }
 
@@ -215,8 +248,12 @@ export async function reservedRoles(kind) {
   await resetKeys();
   const isGo = kind === 'go';
   for (const name of ['backup', 'maintainer']) {
-    await call('/v3/auth/role/add', { name: `quorate-${name}` });
-    await addUser(name, `quorate-${name}`);
+    // The cluster has no record of the role yet.
+    await call('/v3/auth/user/add', { name, password: PASSWORD });
+    const root = await openAs('root', 'users');
+    await button(row(root.getByRole('table', { name: 'Users', exact: true }), name), 'Grant a role').click();
+    await root.getByRole('dialog').getByLabel('Role').selectOption(`quorate-${name}`);
+    await agree('Grant', 'Granted')(root);
     const page = await openAs(name, 'maintenance');
     await page.getByText(isGo ? `gives no rights for the role quorate-${name}` : 'The latest revision').waitFor();
     const offers = { backup: ['Download a snapshot'], maintainer: ['Defragment', 'Compact'] };
@@ -240,6 +277,9 @@ export async function reservedRoles(kind) {
       await visit(page, 'members');
       await page.getByText('led by m1').waitFor();
       assert.equal(await button(page, 'Remove').count(), 0);
+      await visit(root, 'calls?user=maintainer');
+      await row(root, 'Compact').waitFor();
+      assert.equal(await row(root, /Range.*PermissionDenied/).count(), 0);
     }
 
     assert.doesNotMatch(await page.textContent('body'), /permission denied/);

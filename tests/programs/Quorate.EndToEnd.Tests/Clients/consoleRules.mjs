@@ -101,7 +101,7 @@ export async function overdueMembers() {
     row(page, 'm1')
       .locator('.state')
       .evaluate((state) => getComputedStyle(state).color);
-  await page.locator('main > :not(.stale) tbody .good').waitFor();
+  await page.locator('main:not(.stale) tbody .good').waitFor();
   const green = await colour();
   const held = await hold(page, '**/console/members');
   await page.getByText('This may be out of date').waitFor();
@@ -228,4 +228,57 @@ export async function jsonWarnings() {
   await field.fill('{"a":}');
   await button(page, 'Format').click();
   await page.getByText('This is not valid JSON. Line 1, column 6: expected a value.').waitFor();
+}
+
+/** A value that a program has merely written again is no conflict. */
+export async function sameValue() {
+  await put('/same', 'old');
+  const page = await open('key?key=/same&edit=1');
+  await page.getByLabel('Value').fill('typed');
+  await put('/same', 'old');
+  await button(page, 'Save').click();
+  await page.locator('.value', { hasText: 'typed' }).waitFor();
+
+  await button(page, 'Edit').click();
+  await page.getByLabel('Value').fill('more');
+  await put('/same', 'typed', await grant());
+  await button(page, 'Save').click();
+  await page.getByText('has the value that you started from, but somebody has changed its lease').waitFor();
+  await button(page, 'Keep theirs').click();
+}
+
+/** "New key" says that a key exists, and "Delete all" that a prefix has more than its folder. */
+export async function surprisingNames() {
+  await put('/svc/a', '1');
+  await put('/svc2/b', '2');
+  const page = await open('keys?prefix=/svc');
+  await button(page, 'Delete all').click();
+  await page.getByText('this includes 1 key with a longer name, such as /svc2/b.').waitFor();
+  await button(page, 'Cancel').click();
+  await button(page, 'New key').click();
+  await page.getByRole('dialog').getByLabel('Key').fill('/svc/a');
+  await button(page, 'Write its value').click();
+  await button(page.getByRole('dialog', { name: 'This key exists already' }), 'Edit it').click();
+  await page.locator('.editor').waitFor();
+
+  await visit(page, 'keys?prefix=/svc2/');
+  await button(page, 'Delete all').click();
+  await answer(page, 'Delete', 'Deleted 1 key.');
+}
+
+/** A member whose database is above its quota is not green, even without an alarm, and the page's own member is called that. */
+export async function memberWarnings() {
+  const prepare = (page) =>
+    page.route('**/console/members', async (route) => {
+      const { result } = JSON.parse((await (await route.fetch()).text()).trim().split('\n').at(-1));
+      Object.assign(result, { failureTolerance: 1, concerns: [] });
+      result.members.forEach((each) => Object.assign(each, { obstacle: null, quotaUsed: 1.01 * each.status.dbSizeQuota }));
+      await route.fulfill({ body: `${JSON.stringify({ result })}\n` });
+    });
+  const page = await open('members', { prepare });
+  await page.locator('.verdict:has(h2.bad)', { hasText: /The quota is used up at m1.*Delete keys/ }).waitFor();
+  await page.locator('#cluster', { hasText: 'm1' }).waitFor();
+  await button(row(page, 'm1'), 'Remove').click();
+  await page.getByRole('dialog').getByText('This console works through m1').waitFor();
+  await page.unrouteAll({ behavior: 'ignoreErrors' });
 }

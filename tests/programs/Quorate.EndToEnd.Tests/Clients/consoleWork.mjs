@@ -34,6 +34,7 @@ export async function openAs(user, place, options) {
   const old = await page.$('main > div');
   await logIn(page, user, PASSWORD);
   await page.waitForFunction((element) => !element?.isConnected, old);
+  await page.waitForSelector('main > div', { state: 'attached' });
   return page;
 }
 
@@ -42,6 +43,7 @@ export async function redrawn(page, action) {
   const old = await page.waitForSelector('main .head');
   const result = await action();
   await old.waitForElementState('hidden');
+  await page.waitForSelector('main > div', { state: 'attached' });
   return result;
 }
 

@@ -1,0 +1,128 @@
+// The frame around the pages: loading, overdue, denied and failed.
+import assert from 'node:assert/strict';
+import { base, button, call, logIn, open, put } from './consoleBrowser.mjs';
+import { grant, numbered, PASSWORD, putAll, redrawn } from './consoleWork.mjs';
+
+const banner = (page, hasText) => page.locator('.banner', { hasText });
+
+/** The address of each page, and what it shows when it has read everything. */
+const pagesOf = (revision) => ({
+  members: '.verdict .good',
+  'keys?prefix=/up/': '.keys li',
+  'key?key=/up/key': '.history li',
+  'changes?prefix=/up/': '.events li',
+  [`undo?prefix=/up/&revision=${revision - 1}`]: 'button:text("Undo")',
+  import: ':text("File from Export")',
+  sizes: '.treemap',
+  'watch?prefix=/up/': ':text-is("Live")',
+  leases: 'tbody.known',
+  users: ':text("There are no users")',
+  limits: ':text("limit set")',
+  load: 'caption:text("Callers")',
+  'calls?kind=write': '.calls td',
+  maintenance: ':text("The latest revision")',
+});
+
+/**
+ * Every page is visited while its member hangs, and while the cluster has no quorum. It is marked, and recovers by itself. Each
+ * page has its own tab, so that all share one outage.
+ *
+ * @param {...string} processes The IDs of three members' processes. The first serves the pages.
+ */
+export async function everyOutage(...processes) {
+  const [serving, ...others] = processes.map(Number);
+  const tabs = [];
+  for (const [place, content] of Object.entries(pagesOf(await put('/up/key', 'v')))) {
+    tabs.push({ page: await open('import?before'), place, content });
+  }
+
+  const inAll = (work) =>
+    Promise.all(tabs.map((tab) => work(tab).catch((cause) => Promise.reject(new Error(tab.place, { cause })))));
+  const show = (page, place) => page.evaluate((hash) => (location.hash = hash), `#/${place}`);
+  const outage = async (frozen, whileFrozen) => {
+    await inAll(async ({ page }) => (await show(page, 'import?before'), page.getByText('File from Export').waitFor()));
+    frozen.forEach((id) => process.kill(id, 'SIGSTOP'));
+    await whileFrozen().finally(() => frozen.forEach((id) => process.kill(id, 'SIGCONT')));
+    await inAll(({ page, content }) => page.locator('main:has(.banner:empty)').locator(content).first().waitFor());
+  };
+  await outage([serving], () =>
+    inAll(async ({ page, place }) => {
+      await show(page, place);
+      await page.locator('main:not(:has(h1)) .banner', { hasText: 'Still waiting for an answer' }).waitFor();
+    }),
+  );
+  await outage(others, async () => {
+    await assert.rejects(call('/v3/kv/range', { key: 'AA==' }), /timed out|leader/);
+    await inAll(async ({ page, place }) => {
+      await show(page, place);
+      await banner(page, 'The cluster has no leader').waitFor();
+
+      // These pages cannot read without a quorum. They must have failed, so that only a retry can fill them.
+      if (/^(keys?|changes|undo|users)\b/.test(place)) {
+        await banner(page, 'The console keeps trying').waitFor();
+      }
+    });
+  });
+}
+
+/** A page whose host was down when the user went there still gets its code afterwards. */
+export async function hostReturns() {
+  const page = await open('import');
+  await page.getByText('File from Export').waitFor();
+  await page.route(`${base}/**`, (route) => route.abort());
+  await page.getByRole('link', { name: 'Limits' }).click();
+  await banner(page, 'does not answer').waitFor();
+  await page.unrouteAll();
+  await page.locator('main:has(.banner:empty)').getByText('limit set').waitFor();
+}
+
+/** A read that has suddenly waited describes the time before its wait, so only the next read makes the members green again. */
+export async function lateMembers() {
+  const page = await open('import', { prepare: (each) => each.clock.install() });
+  await page.clock.pauseAt(Date.now() + 3600_000);
+  const hold = () => new Promise((resolve) => page.route('**/console/members', resolve, { times: 1 }));
+  const [first] = await Promise.all([hold(), page.evaluate(() => (location.hash = '#/members'))]);
+  await page.clock.runFor(3000);
+  await banner(page, 'Still waiting').waitFor();
+  const [second] = await Promise.all([hold(), first.continue()]);
+  await page.locator('main.stale tbody .good').waitFor();
+  await second.continue();
+  await page.locator('main:not(.stale) tbody .good').waitFor();
+}
+
+/** The time at the login dialog is no outage, and without a login a page offers nothing. Needs the console of a member. */
+export async function cancelledLogin() {
+  const page = await open('keys?prefix=/w/', { prepare: (each) => each.clock.install() });
+  await page.getByLabel('Password').waitFor();
+  await page.clock.fastForward(60_000);
+  assert.equal(await page.textContent('.banner'), '');
+  await page.keyboard.press('Escape');
+  await banner(page, 'The cluster requires a login.').waitFor();
+  assert.deepEqual(await page.locator('main :is(button, .button):visible').allTextContents(), ['Log in…']);
+  await button(page, 'Log in…').click();
+  await logIn(page, 'ann', PASSWORD);
+  await button(page, 'New key').waitFor();
+}
+
+/** A page that is read again after an action stays where the user has scrolled it. */
+export async function scrollStays() {
+  for (let number = 0; number < 12; number++) {
+    await putAll(numbered(`/scroll/${number}/`, 2, ''), await grant());
+    await call('/v3/auth/user/add', { name: `scroll${number}`, options: { no_password: true } });
+  }
+
+  const page = await open('leases', { viewport: { width: 1400, height: 400 } });
+  const isScrolled = () => page.evaluate(() => window.scrollY > 0);
+  await page.locator('tbody tr').nth(11).waitFor();
+  await button(page, 'Revoke…').last().click();
+  await redrawn(page, () => page.getByRole('button', { name: 'Revoke and delete' }).click());
+  await page.locator('main[aria-busy=false] tbody.known').first().waitFor();
+  assert.ok(await isScrolled());
+
+  await page.getByRole('link', { name: 'Users and roles' }).click();
+  await page.getByLabel('User to check').selectOption('scroll0');
+  await page.getByLabel('Key to check').fill('/scroll/');
+  await button(page, 'Check access').click();
+  await page.getByText('may neither read nor write it.').waitFor();
+  assert.ok(await isScrolled());
+}
