@@ -80,7 +80,7 @@ public sealed class ResponseModelTests : IDisposable
     private RequestOp RandomOperation()
     {
         int from = _random.Next(12);
-        long Sometimes(long below) => _random.Next(5) == 0 ? _random.NextInt64(below) : 0;
+        long Sometimes(long below) => _random.Next(8) == 0 ? _random.NextInt64(below) : 0;
         return _random.Next(5) switch
         {
             0 or 1 => PutOf(from),
@@ -100,6 +100,8 @@ public sealed class ResponseModelTests : IDisposable
                     KeysOnly = _random.Next(4) == 0,
                     CountOnly = _random.Next(10) == 0,
                     MinModRevision = Sometimes(_store.Keyspace.Revision),
+                    MaxModRevision = Sometimes(_store.Keyspace.Revision),
+                    MinCreateRevision = Sometimes(_store.Keyspace.Revision),
                     MaxCreateRevision = Sometimes(_store.Keyspace.Revision),
                 },
             },
@@ -144,13 +146,8 @@ public sealed class ResponseModelTests : IDisposable
         List<KeyValue> all = Find(range.Key, range.RangeEnd);
         int limit = range.Limit > 0 ? (int)range.Limit : Keys;
         IEnumerable<KeyValue> pairs = range.CountOnly ? [] : all;
-        if (range is { SortOrder: SortOrder.None, MinModRevision: 0, MaxCreateRevision: 0 })
-        {
-            // If the request has no sort order and no filters, etcd applies the limit before sorting.
-            pairs = pairs.Take(limit + 1);
-        }
-
-        pairs = pairs.Where(pair => pair.ModRevision >= range.MinModRevision
+        pairs = pairs.Where(pair => pair.ModRevision >= range.MinModRevision && pair.CreateRevision >= range.MinCreateRevision
+            && (range.MaxModRevision == 0 || pair.ModRevision <= range.MaxModRevision)
             && (range.MaxCreateRevision == 0 || pair.CreateRevision <= range.MaxCreateRevision));
         string FieldOf(KeyValue pair) => range.SortTarget switch
         {

@@ -45,15 +45,16 @@ internal sealed class RangeScan(MovableReadHold read, RangeRequest request, Read
 
     private bool Descends => request.SortOrder == SortOrder.Descend;
 
+    private bool IsInKeyOrder => request.SortTarget == SortTarget.Key && !Descends;
+
     /// <summary>
-    /// How many keys from the start of the range are candidates for the result. With a sort target but no sort order, etcd
-    /// applies the limit first and sorts only those keys, so the same is done here.
+    /// How many keys from the start of the range are candidates for the result. In any other order than that of the scan, the
+    /// last key may come first. etcd overlooks that if a request has a sort target but no sort order (spec 02 §3).
     /// </summary>
     private long Candidates => request switch
     {
         { CountOnly: true } => 0,
-        _ when HasFilter => long.MaxValue,
-        { SortOrder: SortOrder.None } or { SortOrder: SortOrder.Ascend, SortTarget: SortTarget.Key } => OneBeyondLimit,
+        _ when IsInKeyOrder && !HasFilter => OneBeyondLimit,
         _ => long.MaxValue,
     };
 
@@ -76,9 +77,9 @@ internal sealed class RangeScan(MovableReadHold read, RangeRequest request, Read
     /// </summary>
     public IEnumerable<int> Steps()
     {
-        RangeKeySorter? ranking = Descends || request.SortTarget != SortTarget.Key
-            ? new RangeKeySorter(read, position, request.SortTarget, Descends, OneBeyondLimit)
-            : null;
+        RangeKeySorter? ranking = IsInKeyOrder
+            ? null
+            : new RangeKeySorter(read, position, request.SortTarget, Descends, OneBeyondLimit);
         var batch = new KeyBatch(request.KeysOnly);
         foreach (int work in Walk(ranking, batch))
         {

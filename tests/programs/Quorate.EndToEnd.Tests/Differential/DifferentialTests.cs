@@ -38,7 +38,7 @@ public sealed class DifferentialTests(ITestOutputHelper output)
         // Commit after every write. Go etcd lets a deleted user log in until its next commit, normally 100 ms later.
         await using TestCluster theirs =
             await TestCluster.StartAsync([go.Etcd], Flag, "--bcrypt-cost=4", "--backend-batch-limit=1");
-        using Side our = new(ours.Members[0]), their = new(theirs.Members[0]);
+        using Side our = new(ours.Members[0]), their = new(theirs.Members[0]) { NeedsSortOrder = true };
         var random = new RandomSteps(seed, go);
         output.WriteLine($"etcd {go.Version}, seed {seed}, {steps} steps");
         var differences = new StringBuilder();

@@ -164,7 +164,7 @@ internal sealed class RandomSteps
 
         return new Step($"{user ?? "-"}: {nameof(TxnRequest)} {txn}", async side =>
         {
-            TxnResponse response = await side.Calls.Kv.TxnAsync(txn, side.As(user));
+            TxnResponse response = await side.Calls.Kv.TxnAsync(side.Adapt(txn), side.As(user));
             if (Has(response, operation => operation.ResponseDeleteRange?.Deleted > 0)
                 && Has(response, operation => operation.ResponsePut is not null))
             {

@@ -91,7 +91,8 @@ public sealed class RecordingTests(ITestOutputHelper output)
 
             string words = call.Request is HashKVRequest ? $"hash {call.Request}"
                 : $"{call.User ?? "-"}: {call.Request.Descriptor.Name} {call.Request}";
-            if (!KnownDifferences.AreEqual(new Step(words, _ => Task.FromResult("")), answer, call.Answer))
+            if (!KnownDifferences.AreEqual(new Step(words, _ => Task.FromResult("")),
+                SortWithoutOrder.Mask(call.Request, answer), SortWithoutOrder.Mask(call.Request, call.Answer)))
             {
                 differences.Append($"\nline {number}: {words}\n  Quorate:  {answer}\n  recorded: {call.Answer}");
                 if (++found == 5)

@@ -1,3 +1,4 @@
+using Google.Protobuf;
 using Grpc.Core;
 using Quorate.EndToEnd.Tests.Processes;
 using Quorate.Protocol;
@@ -26,7 +27,14 @@ internal sealed class Side : IDisposable
     /// <summary>Whether unary calls go through the JSON gateway.</summary>
     public bool UsesGateway { get; set; }
 
+    /// <summary>Whether this is Go etcd, and is compared with Quorate; see <see cref="SortWithoutOrder"/>.</summary>
+    public bool NeedsSortOrder { get; init; }
+
     public Connection Calls => UsesGateway ? _gateway : _grpc;
+
+    /// <summary>Returns the request as this server must get it.</summary>
+    public T Adapt<T>(T request)
+        where T : IMessage => NeedsSortOrder ? SortWithoutOrder.Ascending(request) : request;
 
     /// <summary>Returns call options with the user's auth token, or without a token if the user is null.</summary>
     public CallOptions As(string? user)

@@ -19,7 +19,7 @@ internal sealed record Step(string Request, Func<Side, Task<string>> AskAsync)
         where TRequest : IMessage
         where TResponse : IMessage =>
         new($"{user ?? "-"}: {request.Descriptor.Name} {request}", async side =>
-            Answers.Text(await call(side, request, side.As(user))));
+            Answers.Text(await call(side, side.Adapt(request), side.As(user))));
 
     /// <summary>Sends the request, and returns the response or the error's code and message.</summary>
     public async Task<string> RunAsync(Side side)

@@ -148,7 +148,7 @@ public sealed class KeyServiceTests : IAsyncLifetime
     }
 
     [Fact]
-    public void A_Range_request_with_a_sort_target_but_no_sort_order_applies_its_Limit_before_sorting()
+    public void A_Range_request_with_a_sort_target_but_no_sort_order_sorts_all_keys_before_it_applies_its_Limit()
     {
         Put("c", "");
         Put("a", "");
@@ -160,7 +160,9 @@ public sealed class KeyServiceTests : IAsyncLifetime
             SortTarget = RangeRequest.Types.SortTarget.Mod,
             Limit = 1
         };
-        Assert.Equal("a", Assert.Single(_server.Keys.Range(request).Kvs).Key.ToStringUtf8());
+        Assert.Equal("c", Assert.Single(_server.Keys.Range(request).Kvs).Key.ToStringUtf8());
+        TxnResponse reading = _server.Keys.Txn(new TxnRequest { Success = { new RequestOp { RequestRange = request } } });
+        Assert.Equal("c", Assert.Single(reading.Responses[0].ResponseRange.Kvs).Key.ToStringUtf8());
         request.SortOrder = RangeRequest.Types.SortOrder.Ascend;
         Assert.Equal("c", Assert.Single(_server.Keys.Range(request).Kvs).Key.ToStringUtf8());
         request.SortOrder = RangeRequest.Types.SortOrder.Descend;
@@ -370,8 +372,11 @@ public sealed class KeyServiceTests : IAsyncLifetime
         Assert.Equal(_server.Keys.Range(request), merged.RangeResponse);
     }
 
-    [Fact]
-    public async Task RangeStream_with_a_sort_target_but_no_order_sorts_like_Range()
+    [Theory]
+    [InlineData(0)]
+    [InlineData(3)]
+    [InlineData(15)]
+    public async Task RangeStream_with_a_sort_target_but_no_order_sorts_like_Range(int limit)
     {
         for (int number = 0; number < 30; number++)
         {
@@ -382,7 +387,8 @@ public sealed class KeyServiceTests : IAsyncLifetime
         {
             Key = Bytes("k"),
             RangeEnd = Bytes("l"),
-            SortTarget = RangeRequest.Types.SortTarget.Value
+            SortTarget = RangeRequest.Types.SortTarget.Value,
+            Limit = limit,
         };
         var streamed = new List<Protocol.KeyValues.KeyValue>();
         using AsyncServerStreamingCall<RangeStreamResponse> call = _server.Keys.RangeStream(request);
@@ -391,7 +397,8 @@ public sealed class KeyServiceTests : IAsyncLifetime
             streamed.AddRange(chunk.RangeResponse.Kvs);
         }
 
-        Assert.Equal("k29", streamed[0].Key.ToStringUtf8());
+        Assert.Equal(Enumerable.Range(0, limit > 0 ? limit : 30).Select(rank => $"k{29 - rank:00}"),
+            streamed.Select(pair => pair.Key.ToStringUtf8()));
         Assert.Equal(_server.Keys.Range(request).Kvs, streamed);
     }
 
