@@ -36,6 +36,9 @@ internal sealed class TenantLimits
     private volatile LimitTable? _table;
     private bool _followsKeys;
 
+    /// <summary>The names of the roles from which <see cref="_table"/> was made.</summary>
+    private IReadOnlyList<string> _loaded = [];
+
     public TenantLimits(Member member)
     {
         _member = member;
@@ -252,8 +255,16 @@ internal sealed class TenantLimits
     {
         lock (_loadLock)
         {
+            // Most changes of users and roles concern no limit, and the applier would parse and sort all limits for each.
+            IReadOnlyList<string> names = _member.Auth.SettingRoles;
+            if (names.SequenceEqual(_loaded))
+            {
+                return;
+            }
+
+            _loaded = names;
             List<StoredLimit> roles = [];
-            foreach (string name in _member.Auth.SettingRoles)
+            foreach (string name in names)
             {
                 if (StoredLimit.Parse(name) is { } role)
                 {

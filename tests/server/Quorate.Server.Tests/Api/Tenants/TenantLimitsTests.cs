@@ -68,6 +68,21 @@ public sealed class TenantLimitsTests
     }
 
     [Fact]
+    public void Only_a_change_of_a_limit_reads_the_limits_again()
+    {
+        Set("keys=1:/a/");
+        StoredLimit parsed = Limits.All.Single().Role;
+
+        Assert.True(Passes(new InternalRaftRequest { AuthRoleAdd = new() { Name = "team" } }));
+        Assert.True(Passes(new() { AuthUserAdd = new() { Name = "u", Options = new() { NoPassword = true } } }));
+        Assert.True(Passes(new InternalRaftRequest { AuthRoleDelete = new() { Role = "team" } }));
+        Assert.Same(parsed, Limits.All.Single().Role);
+
+        Assert.True(Passes(new InternalRaftRequest { AuthRoleDelete = new() { Role = parsed.Name } }));
+        Assert.Empty(Limits.All);
+    }
+
+    [Fact]
     public void A_refusal_says_how_many_bytes_are_history()
     {
         Set("bytes=3100:/a/");
