@@ -16,30 +16,37 @@ public sealed class Http2RefusalTests
     private readonly Pipe _requests = new(), _responses = new();
     private readonly FakeTimeProvider _time = new();
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task The_refusal_follows_the_first_request_or_a_short_wait_for_one(bool sendsRequest)
+    [Fact]
+    public async Task A_request_gets_SETTINGS_and_then_a_GOAWAY_that_refuses_it()
     {
-        await _requests.Writer.WriteAsync(s_opening);
-        await using var connection = new DefaultConnectionContext { Transport = new Duplex(_requests.Reader, _responses.Writer) };
+        Task refusing = await BeginAsync();
 
-        Task refusing = Http2Refusal.SendAsync(connection, _time);
-
-        Assert.False(_responses.Reader.TryRead(out _));
-        if (sendsRequest)
-        {
-            await _requests.Writer.WriteAsync(new byte[] { 0, 0, 1, 1, 4, 0, 0, 0, 1, 0x83 });
-        }
-        else
-        {
-            _time.Advance(Http2Refusal.RequestWait);
-        }
+        await _requests.Writer.WriteAsync(new byte[] { 0, 0, 1, 1, 4, 0, 0, 0, 1, 0x83 });
 
         ReadResult refusal = await _responses.Reader.ReadAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1));
-        Assert.Equal("0000080700000000000000000000000007", Convert.ToHexString(refusal.Buffer.ToArray()));
+        Assert.Equal("000000040000000000" + "0000080700000000000000000000000007", Convert.ToHexString(refusal.Buffer.ToArray()));
         await _requests.Writer.CompleteAsync();
         await refusing;
+    }
+
+    [Fact]
+    public async Task A_client_that_waits_for_SETTINGS_gets_no_frame_so_that_it_never_counts_the_connection_as_ready()
+    {
+        Task refusing = await BeginAsync();
+
+        _time.Advance(Http2Refusal.RequestWait);
+
+        await refusing.WaitAsync(TimeSpan.FromMinutes(1));
+        Assert.False(_responses.Reader.TryRead(out _));
+    }
+
+    private async Task<Task> BeginAsync()
+    {
+        await _requests.Writer.WriteAsync(s_opening);
+        var connection = new DefaultConnectionContext { Transport = new Duplex(_requests.Reader, _responses.Writer) };
+        Task refusing = Http2Refusal.SendAsync(connection, _time);
+        Assert.False(_responses.Reader.TryRead(out _));
+        return refusing;
     }
 
     private sealed record Duplex(PipeReader Input, PipeWriter Output) : IDuplexPipe;

@@ -35,6 +35,9 @@ internal sealed class ConnectionCheck(CredentialFlags names, WebProxies? proxies
     /// <summary>The first bytes of an HTTP/2 client: the preface and an empty settings frame (RFC 9113 §3.4).</summary>
     private static readonly byte[] s_greeting = [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, 0, 0, 0, 4, 0, 0, 0, 0, 0];
 
+    /// <summary>The greeting, and the shortest HEADERS frame.</summary>
+    private static readonly byte[] s_request = [.. s_greeting, 0, 0, 1, 1, 5, 0, 0, 0, 1, 0x82];
+
     /// <summary>
     /// Returns one element for each endpoint: the text "endpoint: reason" if it cannot be reached, and null if it can.
     /// </summary>
@@ -136,13 +139,24 @@ internal sealed class ConnectionCheck(CredentialFlags names, WebProxies? proxies
     /// Greets the server without TLS, and returns its answer up to the type of the first frame. Returns null if the server
     /// requires TLS: it then answers with an alert or closes the connection.
     /// </summary>
+    /// <remarks>A waiting member closes the connection too, but answers if it gets a request. The result is empty then.</remarks>
     private static async Task<byte[]?> AskPlainAsync(EndPoint place, CancellationToken limit)
+    {
+        if (await ExchangeAsync(place, s_greeting, limit).ConfigureAwait(false) is { } answer)
+        {
+            return answer;
+        }
+
+        return await ExchangeAsync(place, s_request, limit).ConfigureAwait(false) is null ? null : [];
+    }
+
+    private static async Task<byte[]?> ExchangeAsync(EndPoint place, byte[] sent, CancellationToken limit)
     {
         using Stream stream = await DialAsync(place, limit).ConfigureAwait(false);
         var answer = new byte[4];
         try
         {
-            await stream.WriteAsync(s_greeting, limit).ConfigureAwait(false);
+            await stream.WriteAsync(sent, limit).ConfigureAwait(false);
             await stream.ReadExactlyAsync(answer, limit).ConfigureAwait(false);
             return answer[0] == AlertRecord ? null : answer;
         }

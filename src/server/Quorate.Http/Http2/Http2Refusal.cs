@@ -4,35 +4,40 @@ using Microsoft.AspNetCore.Connections;
 namespace Quorate.Http.Http2;
 
 /// <summary>Tells an HTTP/2 client that none of its requests was processed, so that it may send them elsewhere.</summary>
+/// <remarks>
+/// A server's first frame must be SETTINGS (RFC 9113 §3.4). But the gRPC libraries of Go, Java and C count a connection as ready
+/// when they get that frame: they would reconnect without a pause, and not try the next address. They send no request before it,
+/// so the connection of a client without a request is closed without any frame, which they report as UNAVAILABLE.
+/// </remarks>
 internal static class Http2Refusal
 {
-    /// <summary>How long the refusal waits for a request. Go's and Java's clients send none before they get SETTINGS.</summary>
+    /// <summary>How long the refusal waits for a request.</summary>
     public static readonly TimeSpan RequestWait = TimeSpan.FromMilliseconds(50);
 
     private static readonly TimeSpan s_linger = TimeSpan.FromSeconds(2);
 
     /// <summary>
-    /// A GOAWAY frame with last stream 0 (RFC 9113 §6.8). Its error is REFUSED_STREAM, which gRPC reports as UNAVAILABLE. No
-    /// SETTINGS precede it, so clients that wait for those never count the connection as ready.
+    /// Empty SETTINGS, and a GOAWAY with last stream 0 (RFC 9113 §6.8). Its error is REFUSED_STREAM, which gRPC reports as
+    /// UNAVAILABLE.
     /// </summary>
-    private static readonly byte[] s_goAway = [0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 7];
+    private static readonly byte[] s_frames = [0, 0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 8, 7, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 7];
 
     /// <summary>
-    /// Sends the GOAWAY frame, and waits briefly for the client to close the connection. If the server closed first, the client
-    /// could see a TCP reset instead of the frame.
+    /// Refuses the first request, and waits briefly for the client to close the connection. If the server closed first, the
+    /// client could see a TCP reset instead of the frames.
     /// </summary>
     public static async Task SendAsync(ConnectionContext connection, TimeProvider time)
     {
         using var limit = new CancellationTokenSource(s_linger, time);
         try
         {
-            await AwaitRequestAsync(connection.Transport.Input, time).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            await connection.Transport.Output.WriteAsync(s_goAway, limit.Token).ConfigureAwait(false);
+            await AwaitRequestAsync(connection.Transport.Input, time).ConfigureAwait(false);
+            await connection.Transport.Output.WriteAsync(s_frames, limit.Token).ConfigureAwait(false);
             await connection.Transport.Input.CopyToAsync(Stream.Null, limit.Token).ConfigureAwait(false);
         }
         catch (Exception error) when (error is IOException or OperationCanceledException)
         {
-            // The client has gone, or has not closed the connection in time.
+            // The client has sent no request, has gone, or has not closed the connection in time.
         }
     }
 

@@ -113,6 +113,21 @@ public sealed class OperatorHabitTests
             "the endpoint must begin with http://");
     }
 
+    /// <summary>Such a member closes a connection without a request, as a port with TLS does.</summary>
+    [Fact]
+    public async Task Etcdctl_explains_that_a_plaintext_member_still_waits_to_join()
+    {
+        await using var waiting = new ClusterMember("m1", Host.Loopback(), Programs.Etcd);
+        waiting.Join([waiting]);
+        using var http = new HttpClient();
+        await Eventually.HoldsAsync(async () =>
+            await Record.ExceptionAsync(() => http.GetStringAsync($"{waiting.Host.ClientUrl}/livez")) is null);
+
+        await AssertCauseAsync(waiting.Host.ClientUrl, "m1 still waits with --join");
+        await AssertCauseAsync(waiting.Host.ClientUrl.Replace("http:", "https:", StringComparison.Ordinal),
+            "the endpoint must begin with http://");
+    }
+
     [Theory]
     [InlineData("gateway", "--endpoints", "127.0.0.1:1", "start", "--help")]
     [InlineData("grpc-proxy", "--endpoints=127.0.0.1:1", "start", "--help")]

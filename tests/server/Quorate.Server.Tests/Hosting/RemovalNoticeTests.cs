@@ -67,11 +67,9 @@ public sealed class RemovalNoticeTests : IDisposable
         var url = new Uri(server.ClientUrls[0]);
         using (var grpc = new TcpClient(url.Host, url.Port))
         {
-            // The first frame is a GOAWAY with REFUSED_STREAM, which gRPC clients report as UNAVAILABLE.
-            byte[] frame = new byte[17];
+            // The port closes the connection without a frame, which gRPC clients report as UNAVAILABLE.
             await grpc.GetStream().WriteAsync("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8.ToArray());
-            await grpc.GetStream().ReadExactlyAsync(frame);
-            Assert.Equal((7, 7), (frame[3], frame[^1]));
+            Assert.Equal(0, await grpc.GetStream().ReadAsync(new byte[1]));
         }
 
         await server.StopAsync();
