@@ -173,17 +173,34 @@ public sealed class DirectoryJudgementTests : IDisposable
 
     [Theory]
     [InlineData("http", "http", false)]
+    [InlineData("http", "https", false)]
     [InlineData("https", "https", false)]
     [InlineData("https", "http", true)]
-    public void Recover_warns_if_a_new_peer_URL_drops_TLS(string before, string after, bool warns)
+    public void Recover_refuses_a_new_peer_URL_that_drops_TLS(string before, string after, bool refuses)
     {
         RunAs("3.7", s_voters);
         Edit(backend => backend.Put(Buckets.Members, [.. "1"u8],
             (MemberOf(1) with { PeerUrls = [$"{before}://127.0.0.1:2380"] }).ToJson()));
 
-        (int code, string output) = Utl("recover", Data, "--skip-peer-check", $"--new-peer-urls=m1={after}://127.0.0.9:2380");
+        (int code, string output) = Utl("recover", Data, "--skip-peer-check", "--apply", $"--data-dir={_folder}/new",
+            $"--new-peer-urls=m1={after}://127.0.0.9:2380");
 
-        Assert.Equal((0, warns), (code, output.Contains("127.0.0.9:2380 has no TLS", StringComparison.Ordinal)));
+        Assert.Equal((refuses ? 128 : 0, !refuses), (code, Directory.Exists($"{_folder}/new")));
+        Assert.Equal(refuses, output.Contains("127.0.0.9:2380 has no TLS", StringComparison.Ordinal));
+    }
+
+    /// <summary>Its database may have a raised revision, which a new member would not get from the old entries.</summary>
+    [Fact]
+    public void Recover_keeps_no_entries_of_a_directory_whose_forced_start_was_interrupted()
+    {
+        RunAs("3.7", s_voters);
+        new LineageFile(s_files, $"{Data}/member")
+            .Write(null, StartRefusals.UnfinishedRaiseAdvice, StartRefusals.UnfinishedRaise);
+
+        Assert.Equal(0,
+            Utl("recover", Data, "--skip-peer-check", "--keep-revision", "--apply", $"--data-dir={_folder}/new").Code);
+
+        Assert.Equal(4UL, WriteAheadLog.Snapshots(s_files, $"{_folder}/new/member/wal").Max(snapshot => snapshot.Index));
     }
 
     [Theory]

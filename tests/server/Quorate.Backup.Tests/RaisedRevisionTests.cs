@@ -1,4 +1,5 @@
 using Quorate.Backup.Restore;
+using Quorate.Replication.Recovering;
 
 namespace Quorate.Backup.Tests;
 
@@ -9,6 +10,13 @@ public sealed class RaisedRevisionTests
     private static readonly DateTimeOffset s_today = new(2030, 6, 1, 0, 0, 0, TimeSpan.Zero);
 
     /// <summary>Each source is the cluster before, which has written at the highest rate for a minute or a day.</summary>
+    [Theory]
+    [InlineData(0, false)]
+    [InlineData(23, false)]
+    [InlineData(25, true)]
+    public void A_revision_from_the_clock_is_behind_it_after_a_day(int hours, bool isBehind) => Assert.Equal(isBehind,
+        RaisedRevision.IsBehindClock(RaisedRevision.Above(5, s_today.AddDays(-1), s_today), s_today.AddHours(hours)));
+
     [Fact]
     public void A_thousand_restores_in_a_row_rise_and_keep_fourteen_digits()
     {
@@ -59,7 +67,7 @@ public sealed class RaisedRevisionTests
         DateTimeOffset later = s_today.AddMinutes(1);
 
         Assert.Equal(RestoredTerm.OfSnapshot(stored: 2, revision: 5, bump: bumped - 5) + 6_000_000,
-            RestoredTerm.Above(last: 2, RaisedRevision.Above(5, s_today.AddDays(-1), later), later));
+            RaisedTerm.Above(last: 2, RaisedRevision.Above(5, s_today.AddDays(-1), later), later));
     }
 
     [Fact]
@@ -89,8 +97,8 @@ public sealed class RaisedRevisionTests
     public void The_term_of_a_second_restore_does_not_run_ahead_of_the_clock()
     {
         long first = RaisedRevision.Above(5, s_today.AddDays(-1), s_today);
-        Assert.Equal((ulong)first + 6_000_000, RestoredTerm.Above((ulong)first + 1, first + 6_000_000, s_today.AddMinutes(1)));
-        Assert.InRange(RestoredTerm.Above((ulong)first, revision: 5, s_today), (ulong)first + 1_000_000_000, ulong.MaxValue);
+        Assert.Equal((ulong)first + 6_000_000, RaisedTerm.Above((ulong)first + 1, first + 6_000_000, s_today.AddMinutes(1)));
+        Assert.InRange(RaisedTerm.Above((ulong)first, revision: 5, s_today), (ulong)first + 1_000_000_000, ulong.MaxValue);
     }
 
     [Theory]

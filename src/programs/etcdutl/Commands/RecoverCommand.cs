@@ -60,12 +60,6 @@ internal static class RecoverCommand
         IReadOnlyList<string> answering = restarts || context.Flags.Get(s_skipPeerCheck) ? []
             : new RunningPeerFinder(() => ReadTls(context.Flags)).FindAnswering(survivors.AllMembers);
         Print(RecoveryFindings.Describe(survivors, answering, makesNewCluster: !restarts));
-        foreach (string url in addresses.UrlsWithoutTls)
-        {
-            Console.Error.WriteLine($"Warning: {url} has no TLS, but the member's old peer URL has. A member that keeps its "
-                + "certificates or its cluster secret needs an https URL in --new-peer-urls.");
-        }
-
         var steps = new RecoveryShellCommands(survivors, addresses, output);
         if (restarts)
         {

@@ -1,6 +1,7 @@
 using Quorate.Backup.Offline;
 using Quorate.Backup.Restore;
 using Quorate.CommandLine;
+using Quorate.Replication.Recovering;
 
 namespace Quorate.Etcdutl.Commands;
 

@@ -52,7 +52,16 @@ internal static class SnapshotRestoreCommand
         }
         else if (bump is null)
         {
-            Console.Error.WriteLine(DescribeStaleWatchers(flags, path, result));
+            Console.Error.WriteLine($"Warning: the cluster goes back to revision {result.Revision}. Clients that watch the old "
+                + "cluster, such as Kubernetes, get no error: until they restart, they keep keys that are gone, and miss later "
+                + $"writes.\n{DescribeBumpByClock(flags, path, result)}");
+        }
+        else if (result.BumpedBehindClock is { } bumped)
+        {
+            // The snapshot does not tell whether its cluster was restored after it was taken.
+            Console.Error.WriteLine($"Warning: the bump ends at revision {bumped}, far below the revision that a restore or a "
+                + "recovery takes from the clock. That matters only if the cluster has had one since this snapshot: its clients "
+                + $"have then seen higher revisions, and would miss later writes.\n{DescribeBumpByClock(flags, path, result)}");
         }
 
         if (result.Unsupported is { } version)
@@ -81,17 +90,16 @@ internal static class SnapshotRestoreCommand
         return keepsRevision || flags.IsSet(RestoreFlags.BumpRevision) ? bump : null;
     }
 
-    private static string DescribeStaleWatchers(FlagSet flags, string path, SnapshotRestore.Result result)
+    private static string DescribeBumpByClock(FlagSet flags, string path, SnapshotRestore.Result result)
     {
         string[] command =
         [
             "etcdutl", "snapshot", "restore", path,
-            .. flags.ToArguments(flags.All.Except([RestoreFlags.MarkCompacted, RestoreFlags.KeepRevision])),
+            .. flags.ToArguments(flags.All.Except(
+                [RestoreFlags.BumpRevision, RestoreFlags.MarkCompacted, RestoreFlags.KeepRevision])),
             $"--bump-revision={result.BumpByClock}", "--mark-compacted",
         ];
-        return $"Warning: the cluster goes back to revision {result.Revision}. Clients that watch the old cluster, such as "
-            + "Kubernetes, get no error: until they restart, they keep keys that are gone, and miss later writes.\n"
-            + "To make them reload, delete what this restore has written, and run this command on all hosts instead, with this "
+        return "To make them reload, delete what this restore has written, and run this command on all hosts instead, with this "
             + "same number on each. Change only --name, --initial-advertise-peer-urls and the paths:\n"
             + $"  {ShellCommandText.Format(command)}";
     }

@@ -10,9 +10,10 @@ namespace Quorate.Backup.Recovery;
 internal sealed class PeerUrlChanges
 {
     private readonly Dictionary<ulong, IReadOnlyList<string>> _peerUrls = [];
-    private readonly List<string> _urlsWithoutTls = [];
 
-    /// <exception cref="BackupException">The text is malformed, names an unknown member, or repeats a URL.</exception>
+    /// <exception cref="BackupException">
+    /// The text is malformed, names an unknown member, repeats a URL, or gives up the TLS of a member.
+    /// </exception>
     public PeerUrlChanges(string text, SurvivingMembers survivors)
     {
         ClusterMember[] members = [.. survivors.Best.Cluster.Sorted.Append(survivors.Best.LastKnown).DistinctBy(each => each.Id)];
@@ -22,9 +23,12 @@ internal sealed class PeerUrlChanges
                 ?? throw BackupException.InvalidArgument($"--new-peer-urls: there is no member {GoText.Quote(name)}; the members "
                     + $"are {string.Join(", ", members.Select(each => survivors.NameOf(each.Id)))}");
             _peerUrls[member.Id] = urls;
-            if (member.PeerUrls.Count > 0 && member.PeerUrls.All(url => EtcdUrl.Parse(url).IsTls))
+            if (member.PeerUrls.Count > 0 && member.PeerUrls.All(url => EtcdUrl.Parse(url).IsTls)
+                && urls.FirstOrDefault(url => !EtcdUrl.Parse(url).IsTls) is { } plain)
             {
-                _urlsWithoutTls.AddRange(urls.Where(url => !EtcdUrl.Parse(url).IsTls));
+                throw BackupException.InvalidArgument($"--new-peer-urls: {plain} has no TLS, but the old peer URL of {name} has, "
+                    + "so the new port would be open to everybody. Give an https URL. To give up TLS, run "
+                    + "`etcdctl member update` after the recovery");
             }
         }
 
@@ -36,9 +40,6 @@ internal sealed class PeerUrlChanges
     }
 
     public bool IsEmpty => _peerUrls.Count == 0;
-
-    /// <summary>The new URLs that lack TLS, of members that were reached only with TLS.</summary>
-    public IReadOnlyList<string> UrlsWithoutTls => _urlsWithoutTls;
 
     /// <summary>Returns a member with its new peer URLs. Client URLs on the host of an old peer URL move with it.</summary>
     public ClusterMember Move(ClusterMember member)

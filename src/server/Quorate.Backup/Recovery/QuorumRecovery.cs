@@ -46,11 +46,9 @@ internal static class QuorumRecovery
             return null;
         }
 
-        // Each entry that is not in the database adds at most one revision.
-        long last = best.Revision + best.Stored.Pending.Count();
         DateTime written = Directory.GetFiles(log, "*.wal").Select(File.GetLastWriteTimeUtc).Append(DateTime.UnixEpoch).Max();
-        long revision = RaisedRevision.Above(last, written, now);
-        return new RaisedStart(revision, RestoredTerm.Above(survivors.Reports.Max(report => report.Term), revision, now));
+        ulong term = survivors.Reports.Max(report => report.Term);
+        return RaisedStart.Above(best.Revision, best.Stored.Pending.Count(), term, written, now);
     }
 
     /// <summary>Copies a member's files to a new data directory, and makes it the only member. The originals stay.</summary>

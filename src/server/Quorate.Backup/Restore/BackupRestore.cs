@@ -3,6 +3,7 @@ using Quorate.Backup.Archive.Records;
 using Quorate.Backup.Stores;
 using Quorate.CommandLine;
 using Quorate.Mvcc.Backing;
+using Quorate.Replication.Recovering;
 using Quorate.Replication.Starting;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;

@@ -1,26 +1,14 @@
 using Quorate.Backup.Archive;
 using Quorate.Raft.Messages;
+using Quorate.Replication.Recovering;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 
 namespace Quorate.Backup.Restore;
 
-/// <summary>
-/// Chooses and writes the Raft term in which a restored cluster starts. It must exceed the old cluster's term: the new cluster
-/// usually has the same ID, and clients such as Patroni reject every response that has this ID and a lower term than they have
-/// seen.
-/// </summary>
+/// <summary>Chooses and writes the Raft term in which a restored cluster starts; see <see cref="RaisedTerm"/>.</summary>
 internal static class RestoredTerm
 {
-    /// <summary>
-    /// The minimum by which the term is raised. It exceeds the number of elections that the old cluster can have held after its
-    /// last recorded term.
-    /// </summary>
-    private const long Margin = 1_000_000_000;
-
-    /// <summary>The raised revision gains this much in a second, so it outruns any elections that the source lacks.</summary>
-    private const ulong RecentElections = 100_000;
-
     /// <summary>
     /// Returns the term for a restore from a snapshot file. It depends only on that file and on <c>bump</c>, the value of
     /// --bump-revision, so that all hosts compute the same term.
@@ -32,20 +20,12 @@ internal static class RestoredTerm
     public static ulong OfSnapshot(ulong stored, long revision, long bump)
     {
         // A revision that was raised before follows the clock. The term must stay with it, or a later restore could lower it.
-        ulong least = revision > Margin ? RecentElections : Margin;
+        ulong least = revision > RaisedTerm.Margin ? RaisedTerm.RecentElections : RaisedTerm.Margin;
         return Math.Max(stored, (ulong)revision) + Math.Max((ulong)bump, least);
     }
 
     public static ulong OfBackup(BackupCatalog catalog, long revision, DateTimeOffset now) =>
-        Above(catalog.Histories.Max(LastRecorded), revision, now);
-
-    /// <summary>
-    /// Returns a term above the last one of a backup or a log, and above those of the clusters that were made from that source
-    /// before. That is the raised revision, which grows with the clock, and which a bumped snapshot has as its term too. If the
-    /// source's term is ahead of that, the time in seconds is added to it.
-    /// </summary>
-    public static ulong Above(ulong last, long revision, DateTimeOffset now) =>
-        (ulong)revision > last + RecentElections ? (ulong)revision : last + (ulong)Math.Max(now.ToUnixTimeSeconds(), Margin);
+        RaisedTerm.Above(catalog.Histories.Max(LastRecorded), revision, now);
 
     /// <summary>
     /// Sets the current term of a restored member, as if elections had failed until then. Its entries keep term 1, by which

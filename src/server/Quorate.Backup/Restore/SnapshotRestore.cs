@@ -1,6 +1,7 @@
 using System.Security.Cryptography;
 using Quorate.Backup.Archive;
 using Quorate.Diagnostics.Logging;
+using Quorate.Replication.Recovering;
 using Quorate.Replication.Starting;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
@@ -48,7 +49,7 @@ internal static class SnapshotRestore
             {
                 CheckRoom(revision, byClock);
                 added = byClock - lastRow;
-                term = RestoredTerm.Above(storedTerm, byClock, now);
+                term = RaisedTerm.Above(storedTerm, byClock, now);
             }
             else if (added > 0)
             {
@@ -59,7 +60,10 @@ internal static class SnapshotRestore
             Version? unsupported = RestoredMember.Write(LocalFileSystem.Instance, target.SnapshotDirectory, target.WalDirectory,
                 cluster.MemberId, cluster.Members, added, log.Info, isUnique: usesClock);
             RestoredTerm.Write(target.WalDirectory, term);
-            result = new Result(revision, usesClock ? byClock : null, byClock - lastRow, unsupported);
+            result = new Result(revision, usesClock ? byClock : null, byClock - lastRow, unsupported)
+            {
+                BumpedBehindClock = bump > 0 && RaisedRevision.IsBehindClock(lastRow + added, now) ? lastRow + added : null,
+            };
         }
         catch (BoltException error)
         {
@@ -194,5 +198,9 @@ internal static class SnapshotRestore
     /// <param name="Raised">The new revision if it came from the clock; otherwise null.</param>
     /// <param name="BumpByClock">The --bump-revision that leads to the revision from the clock.</param>
     /// <param name="Unsupported">The version of etcd that the data needs, if Quorate does not start on it.</param>
-    public sealed record Result(long Revision, long? Raised, long BumpByClock, Version? Unsupported);
+    public sealed record Result(long Revision, long? Raised, long BumpByClock, Version? Unsupported)
+    {
+        /// <summary>The new revision, if a given bump has left it far below the clock's revision; otherwise null.</summary>
+        public long? BumpedBehindClock { get; init; }
+    }
 }

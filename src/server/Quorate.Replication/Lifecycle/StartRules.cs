@@ -43,6 +43,13 @@ internal static class StartRules
         opening.Forces && data is { IsFlagSpent: true, IsAlone: false };
 
     /// <summary>
+    /// Whether a start that has passed <see cref="CheckData"/> raises the revision and the term, because clients may have seen
+    /// writes that the member lacks. A fenced member always does: it has lost entries, or an earlier raise was interrupted.
+    /// </summary>
+    public static bool RaisesRevision(OpeningFacts opening, DataFacts data) =>
+        opening.Forces && (opening.IsFenced || !MayHaveAllWrites(opening, data));
+
+    /// <summary>
     /// A member that is in every quorum has every acknowledged write, unless its peer was forced meanwhile, or it has lost
     /// entries, which a fence may record.
     /// </summary>

@@ -5,7 +5,6 @@ using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Starting;
 using Quorate.Storage.Files;
-using Quorate.Storage.Schema;
 using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Recovering;
@@ -15,10 +14,6 @@ namespace Quorate.Replication.Recovering;
 /// revision must be raised. The database first gets all writes of the old log. The new log has only a snapshot of it, in which
 /// the member is a voter.
 /// </summary>
-/// <remarks>
-/// The revision is raised after those writes, because a transaction among them may compare revisions. And the old entries must
-/// go, because a new member that replayed them would miss the raise.
-/// </remarks>
 internal static class WalRebuilder
 {
     /// <summary>
@@ -34,35 +29,19 @@ internal static class WalRebuilder
         // log only adds a member.
         ulong index = Math.Max(Math.Max(report.LastIndex, report.DatabaseIndex), 1);
         ulong term = raised?.Term ?? Math.Max(report.Term, 1);
-        ClusterView view = report.Cluster with
-        {
-            Members = new Dictionary<ulong, ClusterMember>(report.Cluster.Members) { [own.Id] = own with { IsLearner = false } },
-            Removed = report.Cluster.Removed.Where(id => id != own.Id).ToHashSet(),
-        };
-        ConfState configuration = view.ToConfState();
+        Snapshot snapshot;
+        ClusterView view = RecoveredDatabase.WithVoter(report.Cluster, own);
         using (Backend backend = Backend.Open(files, $"{memberDirectory}/snap/db"))
         {
-            var cluster = new ClusterStore(view.ClusterId, backend, int.MaxValue);
-            cluster.Adopt(V2Membership.Of(view));
-            OfflineApplier.Apply(backend, cluster, report.Stored.Pending,
-                new MarkerFile(files, memberDirectory, "skipped-entry"));
-            view = cluster.View;
-            if (raised is not null)
-            {
-                RestoredMember.RaiseRevision(backend, raised.Revision);
-            }
-
-            backend.Put(Buckets.Meta, MetaKeys.ConfState, ConfStateJson.Encode(configuration));
-            backend.SetConsistentIndex(index, term);
-            backend.Commit();
+            var database = new RecoveredDatabase(backend, new MarkerFile(files, memberDirectory, "skipped-entry"));
+            (snapshot, view) = database.Write(view, report.Stored.Pending, (index, term), raised?.Revision);
         }
 
         var state = new HardState(term, own.Id, index);
-        new SnapshotFiles(files, $"{memberDirectory}/snap")
-            .Save(new Snapshot(new SnapshotMetadata(index, term, configuration), V2Membership.Of(view).ToJson()));
+        new SnapshotFiles(files, $"{memberDirectory}/snap").Save(snapshot);
         using WriteAheadLog log = WriteAheadLog.Create(files, walDirectory,
             new Metadata { NodeID = own.Id, ClusterID = view.ClusterId }.ToByteArray());
-        log.SaveSnapshot(new WalSnapshot(index, term, configuration));
+        log.SaveSnapshot(new WalSnapshot(index, term, snapshot.Metadata.ConfState));
         log.Append(state, []);
         log.Sync();
         return new ForcedRecovery(own.Id, view, [], state, (index, term));

@@ -4,6 +4,7 @@ using Quorate.Replication.Joining;
 using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
+using Quorate.Replication.Recovering;
 using Quorate.Replication.Running;
 using Quorate.Replication.Starting;
 using Quorate.Storage;
@@ -156,6 +157,11 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
         }
 
         // Carry it out.
+        if (StartRules.RaisesRevision(opening, data))
+        {
+            stored = new InPlaceRaise(directory, _log).Run(stored);
+        }
+
         return Finish(kind, directory, directory.Continue(stored, opening.Forces), first, options);
     }
 
@@ -206,11 +212,7 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
         }
 
         var fences = new Fences(directory.Options, _log);
-        var opening = new OpeningFacts { Forces = forces, IsFenced = fences.ForbidStart };
-        if (!StartRules.MayOpen(opening))
-        {
-            throw Refusals.DescribeFence();
-        }
+        CheckFence();
 
         // A forced recovery writes the file anew. Until then it may hold a fence, which a repair would lift.
         if (!forces)
@@ -218,7 +220,20 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
             fences.RepairHistory();
         }
 
-        return (opening, directory.Open());
+        // While this start waited for the database's lock, its holder may have left a fence, as an interrupted recovery does.
+        StoredState stored = directory.Open();
+        return (CheckFence(), stored);
+
+        OpeningFacts CheckFence()
+        {
+            var opening = new OpeningFacts { Forces = forces, IsFenced = fences.ForbidStart };
+            if (!StartRules.MayOpen(opening))
+            {
+                throw Refusals.DescribeFence();
+            }
+
+            return opening;
+        }
     }
 
     private async Task RefuseIfPeerRunsAsync(MemberOptions options, StoredState stored, CancellationToken cancellation)

@@ -36,7 +36,7 @@ internal sealed record BootstrapResult(ulong Id, Backend Backend, ClusterStore C
     /// </summary>
     public IReadOnlyList<ClusterMember> Remotes { get; init; } = [];
 
-    /// <summary>The peer URLs of the voters that this start has dropped by force.</summary>
+    /// <summary>The peer URLs of the voters that this start has dropped by force, if it must watch them for a split.</summary>
     public IReadOnlyList<string> DroppedVoterUrls { get; init; } = [];
 
     /// <summary>

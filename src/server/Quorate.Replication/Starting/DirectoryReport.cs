@@ -32,6 +32,7 @@ internal sealed record DirectoryReport
         Stored.Version.CheckSupported();
         var log = new MemberLogger(null);
         IsFenced = new Fences(options, log).ForbidStart;
+        HasUnfinishedRaise = options.Record.Lineage.ReadFence()?.Error == StartRefusals.UnfinishedRaise;
         Facts = Stored.ReadFacts();
         var opening = new OpeningFacts { Forces = false, IsFenced = IsFenced };
         BrokenRule = StartRules.MayOpen(opening) ? StartRules.CheckData(opening, Facts) : StartRefusal.Fenced;
@@ -51,6 +52,9 @@ internal sealed record DirectoryReport
 
     /// <inheritdoc cref="OpeningFacts.IsFenced"/>
     public bool IsFenced { get; }
+
+    /// <summary>Whether a forced start was interrupted, so that the database may have a raise that the log lacks.</summary>
+    public bool HasUnfinishedRaise { get; }
 
     /// <summary>What a member without special flags would know about this directory.</summary>
     public DataFacts Facts { get; }
@@ -126,10 +130,10 @@ internal sealed record DirectoryReport
     public IReadOnlyList<ulong> Voters => Cluster.ToConfState().Voters;
 
     /// <summary>
-    /// Whether a recovery must write a new log with <c>WalRebuilder</c>, because this one is damaged or removes its own
-    /// member.
+    /// Whether a recovery must write a new log with <c>WalRebuilder</c>, because this one is damaged, removes its own member,
+    /// or may not lead to the database's revision.
     /// </summary>
-    public bool NeedsNewLog => Damage is not null || Facts.IsRemoved;
+    public bool NeedsNewLog => Damage is not null || Facts.IsRemoved || HasUnfinishedRaise;
 
     private List<Entry> Entries => Stored.Entries;
 

@@ -113,7 +113,7 @@ internal sealed class ForcedRecovery
 
     /// <summary>
     /// Stores a new lineage, which tells the recovered cluster from its original, and appends the membership changes to the log.
-    /// Returns the hard state and the entries that it has written and synced.
+    /// It lifts a fence. Returns the hard state and the entries that it has written and synced.
     /// </summary>
     /// <param name="peerUrls">New peer URLs of the member; null keeps them. Required unless it <see cref="IsListed"/>.</param>
     public (HardState State, Entry[] Entries) Write(WriteAheadLog log, LineageFile lineage, Random random,
@@ -124,10 +124,18 @@ internal sealed class ForcedRecovery
         HardState state = _end with { Commit = _end.Commit + (ulong)entries.Length };
 
         // Write the new lineage first. Otherwise a crash could leave the changed log with the old lineage, and the former peers
-        // would accept this member although its log contradicts theirs.
-        lineage.Write(Lineage.Recovered(lineage.Read(), random));
+        // would accept this member although its log contradicts theirs. Peers that run Go etcd know no lineage, so a fence stays
+        // until the removals are durable.
+        Lineage recovered = Lineage.Recovered(lineage.Read(), random);
+        (string Advice, string? Error)? fence = lineage.ReadFence();
+        lineage.Write(recovered, fence?.Advice ?? "", fence?.Error ?? "");
         log.Append(state, entries);
         log.Sync();
+        if (fence is not null)
+        {
+            lineage.Write(recovered);
+        }
+
         return (state, entries);
     }
 

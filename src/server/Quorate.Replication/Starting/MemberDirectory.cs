@@ -27,6 +27,9 @@ internal sealed class MemberDirectory(MemberOptions options, MemberLogger log, C
 
     public SnapshotFiles Snapshots { get; } = new(options.Files, options.SnapshotDirectory);
 
+    /// <summary>The log that <see cref="Open"/> has opened.</summary>
+    public WriteAheadLog Log => _wal!;
+
     /// <summary>
     /// Creates and syncs the directories, because an earlier process may have crashed after renaming a file and before syncing
     /// its directory. Before the first start has created a log, the directories themselves may also be new.
@@ -78,6 +81,17 @@ internal sealed class MemberDirectory(MemberOptions options, MemberLogger log, C
     }
 
     /// <summary>
+    /// Opens the database again without its stored key index, which checks all of its pages, and drops uncommitted changes. The
+    /// log stays locked, so no other member can start on the directory in between.
+    /// </summary>
+    public Backend ReopenDatabaseChecked()
+    {
+        _backend!.Dispose();
+        _backend = null;
+        return _backend = Backend.Open(_files, options.DatabasePath, DatabaseOpener.BoltOptionsOf(options));
+    }
+
+    /// <summary>
     /// Creates the files of a new member. The lineage is stored before the log is created, because a directory with a log counts
     /// as an existing member, and a crash in between must not leave one without its lineage.
     /// </summary>
@@ -113,7 +127,12 @@ internal sealed class MemberDirectory(MemberOptions options, MemberLogger log, C
         string[] dropped = [];
         if (forces)
         {
-            dropped = [.. stored.Recovery.UrlsOfVoters.Except(options.PeerUrls)];
+            // A member that starts at another address is a copy, as for a test. The original's peers rightly go on without it.
+            if (stored.Applied.Members.GetValueOrDefault(stored.Id)?.IsAtAnyOf(options.PeerUrls) == true)
+            {
+                dropped = [.. stored.Recovery.UrlsOfVoters.Except(options.PeerUrls)];
+            }
+
             IReadOnlyList<string>? peerUrls = stored.Recovery.IsListed ? null : options.PeerUrls;
             (state, Entry[] appended) = stored.Recovery.Write(_wal!, _lineage, options.Random, peerUrls);
             stored.Entries.AddRange(appended);

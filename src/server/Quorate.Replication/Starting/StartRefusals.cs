@@ -10,6 +10,11 @@ internal sealed class StartRefusals(MemberOptions options, MemberLogger log)
 {
     public const string SpentFlag = "--force-new-cluster was already set at the last start, and this member has peers now";
 
+    public const string UnfinishedRaise = "a start with --force-new-cluster was interrupted while it raised the revision";
+
+    public const string UnfinishedRaiseAdvice = "no write is lost. To finish the recovery, start this member once more with "
+        + "--force-new-cluster. It cannot return to its old cluster; if that still runs, replace this member";
+
     private string Remedy => StartErrors.RemedyForLostData(options);
 
     public BootstrapException Describe(StartRefusal refusal, StoredState stored) => refusal switch

@@ -73,7 +73,7 @@ internal sealed class CarelessOperator(Site site, bool usesJoin, Random random)
         }
     }
 
-    private void Recover(Machine host)
+    public void Recover(Machine host)
     {
         Stop(host);
         site.World.Write("operator", $"recovers {host.Name}");

@@ -4,6 +4,7 @@ using Quorate.Protocol;
 using Quorate.Replication.Membership;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Cluster;
+using Quorate.Simulation.Disks;
 using Quorate.Storage.Bolt;
 using Member = Quorate.Replication.Running.Member;
 
@@ -69,6 +70,11 @@ internal sealed class CarelessRun : IRun
                 await RebootWithForceFlagAsync(host, ByteString.CopyFromUtf8($"round{round} without {host.Name}"));
             }
         }
+
+        for (int round = 0; _usesJoin && round < Rounds; round++)
+        {
+            await ForceLaggingSurvivorAsync(_random.Pick(Hosts), ByteString.CopyFromUtf8($"survivor{round}"));
+        }
     }
 
     public void Dispose() => _site.Etcd.Stop();
@@ -101,8 +107,8 @@ internal sealed class CarelessRun : IRun
 
     private async Task<byte[]> WriteAndSaveAsync(Machine host, ByteString key)
     {
-        await ResultAsync(host.Member!.ProposeAsync(new() { Put = new() { Key = key } }, CancellationToken.None).AsTask());
-        using BoltReadTransaction snapshot = await ResultAsync(host.Member.SnapshotAsync(CancellationToken.None));
+        await WriteAsync(host, key);
+        using BoltReadTransaction snapshot = await ResultAsync(host.Member!.SnapshotAsync(CancellationToken.None));
         using var database = new MemoryStream();
         snapshot.CopyTo(part => database.Write(part));
         return database.ToArray();
@@ -169,17 +175,64 @@ internal sealed class CarelessRun : IRun
     private async Task RebootWithForceFlagAsync(Machine host, ByteString key)
     {
         await AwaitAsync(() => IsWhole, "a reboot does not finish");
-        _operator.Stop(host);
-        Machine? leader = null;
-        await AwaitAsync(
-            () => (leader = Hosts.FirstOrDefault(each => each is { IsServing: true, Member.IsLeader: true })) is not null,
-            "no leader is elected");
-        await WriteAndSaveAsync(leader!, key);
+        await WriteAndSaveAsync(await StopAndAwaitLeaderAsync(host), key);
         Hosts.Where(_ => _random.Chance(0.6)).ToList().ForEach(_operator.Stop);
         _operator.Start(host);
         await RunForAsync(_random.Seconds(0, 5));
         _operator.StartAll();
         await AwaitAsync(() => IsWhole && Hosts.All(each => Has(each, key)), "a forgotten force flag loses a write");
+    }
+
+    /// <summary>
+    /// The others acknowledge writes while the host is down, and are then lost for good. The operator forces the host, whose
+    /// power may fail during that start. No member of the new cluster may use a revision or a term of the old one again.
+    /// </summary>
+    private async Task ForceLaggingSurvivorAsync(Machine survivor, ByteString kept)
+    {
+        await AwaitAsync(() => IsWhole, "a reboot does not finish");
+        await WriteAsync(survivor, kept);
+        Machine leader = await StopAndAwaitLeaderAsync(survivor);
+        long used = 0;
+        for (int count = _random.Next(1, 5); count > 0; count--)
+        {
+            used = await WriteAsync(leader, ByteString.CopyFromUtf8("missed"));
+        }
+
+        ulong term = leader.Member!.Term;
+        Hosts.Where(host => host != survivor).ToList().ForEach(_operator.Empty);
+        _operator.Recover(survivor);
+        if (_random.Chance(0.7))
+        {
+            survivor.CrashAfter(_random.Next(60), _random.Pick(Enum.GetValues<CrashLoss>()));
+        }
+
+        _site.Count("forced survivors that lag");
+        _operator.StartAll();
+        await AwaitAsync(() => IsWhole && Hosts.All(host => Has(host, kept)), "a forced start loses a write, or does not finish");
+        foreach (Machine host in Hosts)
+        {
+            long revision = await WriteAsync(host, kept);
+            Require(revision > used, "a revision is used twice");
+            Require(host.Member!.Term > term, "a term is used twice");
+            used = revision;
+        }
+    }
+
+    private async Task<Machine> StopAndAwaitLeaderAsync(Machine stopped)
+    {
+        _operator.Stop(stopped);
+        Machine? leader = null;
+        await AwaitAsync(
+            () => (leader = Hosts.FirstOrDefault(each => each is { IsServing: true, Member.IsLeader: true })) is not null,
+            "no leader is elected");
+        return leader!;
+    }
+
+    /// <summary>Returns the revision of the write, as the host has applied it.</summary>
+    private async Task<long> WriteAsync(Machine host, ByteString key)
+    {
+        await ResultAsync(host.Member!.ProposeAsync(new() { Put = new() { Key = key } }, CancellationToken.None).AsTask());
+        return host.Member.Keyspace.Revision;
     }
 
     private async Task<T> ResultAsync<T>(Task<T> call)

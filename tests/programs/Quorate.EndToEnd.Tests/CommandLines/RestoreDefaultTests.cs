@@ -72,6 +72,23 @@ public sealed class RestoreDefaultTests : IDisposable
             ["snapshot", "status", $"{data}/member/snap/db", "--write-out=json"]))!["revision"]!.GetValue<long>();
     }
 
+    [Fact]
+    public async Task A_bump_far_below_the_clock_stays_exact_but_prints_the_command_that_reaches_the_clock()
+    {
+        await (await SaveSnapshotAsync()).DisposeAsync();
+        string data = $"{_folder}/data";
+        Command restored = await Command.RunAsync(Programs.Etcdutl,
+            ["snapshot", "restore", Snapshot, "--data-dir", data, "--bump-revision=1000000000", "--mark-compacted"]);
+        Assert.Equal(0, restored.ExitCode);
+        Assert.Contains("Warning: the bump ends at revision 1000000003, far below", restored.Error);
+
+        Directory.Delete(data, recursive: true);
+        string[] advised = restored.Error.TrimEnd().Split('\n')[^1].Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        Command again = await Command.RunAsync(Programs.Etcdutl, advised[1..]);
+        Assert.Equal(0, again.ExitCode);
+        Assert.DoesNotContain("Warning", again.Error);
+    }
+
     private async Task<TestCluster> SaveSnapshotAsync()
     {
         TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd]);

@@ -125,8 +125,8 @@ public sealed partial class SameOfflineOutput
     [GeneratedRegex("""(?<="(cluster|added-peer)-id": ?")[0-9a-f]+""")]
     private static partial Regex Ids();
 
-    /// <summary>Matches the details that only Quorate adds to an error.</summary>
-    [GeneratedRegex(@"( \([^\n]*\))?; the (snapshot )?file may be [^\n]*")]
+    /// <summary>Matches the details that only Quorate adds to an error, and its warning about a small bump.</summary>
+    [GeneratedRegex(@"( \([^\n]*\))?; the (snapshot )?file may be [^\n]*|Warning: the bump ends at([^\n]*\n){3}")]
     private static partial Regex Detail();
 
     [GeneratedRegex("^\\./r(/.*)?\n", RegexOptions.Multiline)]

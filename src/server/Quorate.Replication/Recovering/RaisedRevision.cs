@@ -1,4 +1,4 @@
-namespace Quorate.Backup.Restore;
+namespace Quorate.Replication.Recovering;
 
 /// <summary>
 /// Chooses the first revision of a cluster that may lack acknowledged writes of an earlier one. Clients have seen the revisions
@@ -52,6 +52,10 @@ internal static class RaisedRevision
     /// <param name="date">Null for a pipe.</param>
     public static DateTimeOffset TimeOfFile(DateTimeOffset? date, DateTimeOffset now) =>
         date is { } known && known > s_firstDate && known < now ? known : now.AddSeconds(-1);
+
+    /// <summary>Whether a cluster that was restored or recovered a day ago, or later, has begun above this revision.</summary>
+    public static bool IsBehindClock(long revision, DateTimeOffset now) =>
+        revision < SinceDate(now) + Margin - Count(TimeSpan.FromDays(1));
 
     private static long SinceDate(DateTimeOffset time) => time > s_firstDate && time < s_lastDate ? Count(time - s_firstDate) : 0;
 
