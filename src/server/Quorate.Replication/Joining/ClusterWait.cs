@@ -1,5 +1,6 @@
 using Quorate.Replication.Context;
 using Quorate.Replication.Lifecycle;
+using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 using Quorate.Replication.Starting;
 
@@ -15,6 +16,7 @@ internal sealed class ClusterWait(JoinSettings settings, MemberOptions options, 
     /// <summary>Waits for the cluster. Until the member has started, the peer port must answer no request.</summary>
     /// <exception cref="BootstrapException">Waiting cannot help.</exception>
     /// <exception cref="DataAppearedException">The start must be repeated.</exception>
+    /// <exception cref="PeerUrlsChangedException">The start must be repeated.</exception>
     public async Task<JoinResult> RunAsync(CancellationToken cancellation)
     {
         await founder.AnswerProbesAsync(isSpare: false).ConfigureAwait(false);
@@ -28,6 +30,7 @@ internal sealed class ClusterWait(JoinSettings settings, MemberOptions options, 
         JoinResult start = await WaitForIdAsync(directory, cancellation).ConfigureAwait(false);
         founder.Directory = null;
         options.Record.RecordJoined(start.Version, options.Random);
+        settings.PeerHost?.Store();
         return start;
     }
 
@@ -82,6 +85,12 @@ internal sealed class ClusterWait(JoinSettings settings, MemberOptions options, 
         if (answers.Count == 0)
         {
             answers = await _finder.AskLastListedAsync(settings.Urls, cancellation).ConfigureAwait(false);
+        }
+
+        if (settings.PeerHost is { } choice && answers.Count > 0)
+        {
+            ClusterMember[] listed = [.. answers.SelectMany(answer => answer.Members)];
+            await choice.ReviewAsync(listed, new OwnLearnerTracker(options).HasWithdrawn, cancellation).ConfigureAwait(false);
         }
 
         bool hasCluster = answers.Count > 0 || failures.Exists(each => each.Error is JoinFlagException { NeedsLogin: true });

@@ -10,6 +10,9 @@ internal sealed record JoinSettings(IReadOnlyList<string> Urls)
     /// </summary>
     public bool NeedsPeerToCheckName { get; init; }
 
+    /// <summary>Null if the flags or the certificate determine the host in the peer URLs.</summary>
+    public IPeerHostChoice? PeerHost { get; init; }
+
     /// <summary>Whether the member stays a learner, and does not ask for its promotion (--join-as-learner).</summary>
     public bool StaysLearner { get; init; }
 

@@ -32,6 +32,9 @@ internal sealed class OwnLearnerTracker(MemberOptions options)
     /// </summary>
     public bool IsPausing => _pause.Length > TimeSpan.Zero && _time.GetElapsedTime(_pause.Since) < _pause.Length;
 
+    /// <summary>Whether the member has given up a learner, and has chosen no other peer URLs since.</summary>
+    public bool HasWithdrawn => _file.Read() is [string urls, _, ..] && urls == TextOf(options.PeerUrls);
+
     /// <summary>
     /// Stores this member's peer URLs in the file. It must be called before the learner is added, so that a crash cannot leave a
     /// learner that the member does not recognize as its own.

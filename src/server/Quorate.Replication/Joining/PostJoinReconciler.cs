@@ -204,8 +204,9 @@ internal sealed class PostJoinReconciler(JoinSettings settings, Member member, I
             }
         }
 
-        RemoteCluster? answer = await transport.AskAsync(moved.PeerUrls, member.Ending).ConfigureAwait(false);
+        IReadOnlyList<string> tested = settings.PeerHost is { } choice ? [choice.UrlForOwnCall] : moved.PeerUrls;
+        RemoteCluster? answer = await transport.AskAsync(tested, member.Ending).ConfigureAwait(false);
         return answer?.ClusterId == member.ClusterId ? null
-            : transport.LastFailureOf(moved.PeerUrls) ?? "this member does not reach itself there";
+            : transport.LastFailureOf(tested) ?? "this member does not reach itself there";
     }
 }

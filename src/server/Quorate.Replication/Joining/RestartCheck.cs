@@ -30,7 +30,7 @@ internal sealed class RestartCheck(JoinSettings settings, MemberOptions options,
     }
 
     /// <summary>
-    /// Checks that a member with changed peer URLs is not a copy of a running one, and returns the etcd version that the member
+    /// Checks that a member that has moved is not a copy of a running one, and returns the etcd version that the member
     /// must behave like. It runs when the data directory is open, and before the member sends any Raft message.
     /// </summary>
     private async Task<Version> PrepareRestartAsync(ulong id, ClusterView cluster, HostState[] others,
@@ -52,7 +52,7 @@ internal sealed class RestartCheck(JoinSettings settings, MemberOptions options,
         }
 
         ClusterMember? own = cluster.Members.GetValueOrDefault(id);
-        if (own is not null && !own.IsAtExactly(options.PeerUrls))
+        if (own is not null && (!own.IsAtExactly(options.PeerUrls) || settings.PeerHost is { HasNewAddress: true }))
         {
             await CheckNoCloneAsync(own, cluster.ClusterId, cancellation).ConfigureAwait(false);
         }

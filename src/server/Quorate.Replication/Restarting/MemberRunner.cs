@@ -69,6 +69,7 @@ internal sealed class MemberRunner(TimeProvider time)
     internal static RunOutcome Judge(Member? ended, Exception? startError) => ended switch
     {
         null when startError is DataAppearedException => new RunOutcome.Retry(RetryReason.DataAppeared),
+        null when startError is PeerUrlsChangedException => new RunOutcome.Retry(RetryReason.PeerUrlsChanged),
         { HasHandedOver: true } => new RunOutcome.Retry(RetryReason.HandedOver),
         { WasRemoved: true, WasDroppedByRecovery: false } when SpareLearnerData.IsSpare(ended.Options, ended.Id) =>
             new RunOutcome.Retry(RetryReason.NotNeeded),

@@ -6,6 +6,9 @@ internal enum RetryReason
     /// <summary>Files have appeared in the empty data directory, as when a disk is mounted late.</summary>
     DataAppeared,
 
+    /// <summary>A member without data has chosen between its name and its address anew.</summary>
+    PeerUrlsChanged,
+
     /// <summary>The next start copies the database of another member.</summary>
     DatabaseDamaged,
 

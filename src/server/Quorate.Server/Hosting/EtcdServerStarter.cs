@@ -42,6 +42,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
     /// </summary>
     private EtcdOptions? _completed;
     private AdvertisedHosts? _chosen;
+    private PeerHostChoice? _peerHost;
     private EmptyDirectoryWatcher? _empty;
     private AuditLog? _audit;
     private bool _isEmbedded;
@@ -244,7 +245,8 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
 
             var lines = new MemberLogger(settings.Log);
             lines.TryStore("failed to record whether this member has a cluster secret", guard.Record);
-            lines.TryStore("failed to store the address of this member", () => _chosen?.Write(settings.Record));
+            lines.TryStore("failed to store the address of this member",
+                () => (_peerHost?.Chosen ?? _chosen)?.Write(settings.Record));
             member.Findings.Report("peer port", new PlainPeerPortGuard(flags, options.PeerListenUrls).FindConcerns(member.Id));
             member.Findings.Report("plain ports", PlainPortCheck.FindConcerns(options, member.Id));
             await server.ServeAsync(listeners, peers, tls, operations, transport, cancellation).ConfigureAwait(false);
@@ -274,7 +276,20 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
             (options, _chosen) = await urls.ApplyAsync(cancellation).ConfigureAwait(false);
         }
 
-        return SelfIssuedTlsUrls.Apply(DefaultAdvertiseHost.Apply(options, log));
+        options = SelfIssuedTlsUrls.Apply(DefaultAdvertiseHost.Apply(options, log));
+        if (_chosen is not null && _completed is null)
+        {
+            _peerHost = PeerHostChoice.Of(flags, options, _chosen, log);
+        }
+
+        if (_peerHost is null)
+        {
+            return options;
+        }
+
+        // Each attempt chooses anew, because data may have appeared, or the cluster may list this host in the other way.
+        await _peerHost.ChooseAsync(hasData: _empty is null, cancellation).ConfigureAwait(false);
+        return options.With((options.Clustering.AdvertisePeerUrls, _peerHost.Url));
     }
 
     /// <summary>
@@ -324,6 +339,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         JoinSettings settings = ComponentOptionsFactory.ForJoin(options) with
         {
             EmptyDirectoryWatcher = _empty,
+            PeerHost = _peerHost,
             Run = _runner.Drain,
             Ports = ports,
             NeedsPeerToCheckName = _chosen is { PeerNameIsLoopbackHere: true }

@@ -28,9 +28,7 @@ internal static class CertificateHostName
         IEnumerable<string> names = joined.Count > 1 ? joined.Concat(own) : own.Concat(joined);
         foreach (string name in names.Prepend(last).OfType<string>().Distinct().Where(certificate.Match))
         {
-            IPAddress[] found = await resolve(name).ConfigureAwait(false);
-            if (found.Any(each => each.Equals(address) || each.Equals(LocalAddresses.OfOwnName))
-                && found.All(each => each.Equals(address) || isLocal(each)))
+            if (LeadsHereAlone(await resolve(name).ConfigureAwait(false), address, isLocal))
             {
                 return name;
             }
@@ -42,6 +40,11 @@ internal static class CertificateHostName
         return last is null && joined.Count > 1 && joined.Where(certificate.Match).ToArray() is [string only]
             && await resolve(only).ConfigureAwait(false) is [] ? only : null;
     }
+
+    /// <summary>Whether the addresses of a name lead to an address of this host, and to no other host.</summary>
+    public static bool LeadsHereAlone(IPAddress[] found, IPAddress address, Func<IPAddress, bool> isLocal) =>
+        found.Any(each => each.Equals(address) || each.Equals(LocalAddresses.OfOwnName))
+        && found.All(each => each.Equals(address) || isLocal(each));
 
     /// <summary>
     /// Returns an error if this member's certificate cannot be read, or covers the host of none of these URLs. Returns null if it

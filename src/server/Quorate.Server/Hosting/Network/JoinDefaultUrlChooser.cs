@@ -243,7 +243,7 @@ internal sealed class JoinDefaultUrlChooser(EtcdOptions options, EtcdLog log)
         return Task.Delay(s_retryInterval, cancellation);
     }
 
-    private static async Task<IPAddress[]> FindAddressesAsync(string host, CancellationToken cancellation)
+    public static async Task<IPAddress[]> FindAddressesAsync(string host, CancellationToken cancellation)
     {
         try
         {
