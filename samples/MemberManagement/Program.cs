@@ -3,9 +3,15 @@ using Quorate.Client;
 
 // Lists the members of a cluster, adds one by its peer URL, and removes it again:
 //   dotnet run --project samples/MemberManagement -- http://192.168.10.109:2379 http://192.168.10.117:2380
-if (args.Length != 2)
+// Or changes one member, given by its name:
+//   dotnet run --project samples/MemberManagement -- http://192.168.10.109:2379 remove etcd04
+if (args is not ([_, _] or [_, "remove" or "promote" or "lead", _] or [_, "update", _, _]))
 {
-    Console.Error.WriteLine("usage: MemberManagement CLIENT_URLS NEW_PEER_URL");
+    Console.Error.WriteLine("""
+        usage: MemberManagement CLIENT_URLS NEW_PEER_URL
+               MemberManagement CLIENT_URLS remove|promote|lead NAME
+               MemberManagement CLIENT_URLS update NAME PEER_URL
+        """);
     return 2;
 }
 
@@ -15,9 +21,24 @@ await using var client = new EtcdClient(
     new EtcdClientOptions { Endpoints = args[0].Split(','), ConnectTimeout = timeout, CallTimeout = timeout });
 await ListAsync("members");
 
+if (args is [_, string change, string target, ..])
+{
+    await (change switch
+    {
+        "remove" => client.RemoveMemberAsync(target, wait: timeout),
+        "promote" => client.PromoteMemberAsync(target, waitsForCatchUp: true),
+        "lead" => client.MoveLeaderAsync(target),
+        _ => client.UpdateMemberAsync(target, [args[3]]),
+    });
+    Console.WriteLine($"done: {change} {target}");
+    return 0;
+}
+
 MemberInfo added = await AddAsync(args[1]);
 Console.WriteLine($"added {added.IdText} {string.Join(',', added.PeerUrls)}");
 await ListAsync("after the addition");
+
+// A member gets its name only when it starts, so this one is removed by its id.
 await client.RemoveMemberAsync(added.Id);
 Console.WriteLine($"removed {added.IdText}");
 await ListAsync("after the removal");

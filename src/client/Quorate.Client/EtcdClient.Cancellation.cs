@@ -95,4 +95,9 @@ public partial class EtcdClient
     [OverloadResolutionPriority(LowPriority)]
     public virtual Task PromoteMemberAsync(ulong id, CancellationToken cancellation) =>
         PromoteMemberAsync(id, false, cancellation);
+
+    /// <inheritdoc cref="PromoteMemberAsync(string, bool, CancellationToken)"/>
+    [OverloadResolutionPriority(LowPriority)]
+    public virtual Task PromoteMemberAsync(string member, CancellationToken cancellation) =>
+        PromoteMemberAsync(member, false, cancellation);
 }

@@ -1,5 +1,6 @@
 using Grpc.Core;
 using Quorate.Client.Connections;
+using Quorate.Client.Members;
 using Quorate.Client.Operations;
 using Quorate.Protocol;
 
@@ -64,12 +65,38 @@ public partial class EtcdClient
         (calls, options) => new Maintenance.MaintenanceClient(calls).DefragmentAsync(new DefragmentRequest(), options),
         isRead: false, cancellation, timeout ?? TimeSpan.FromMinutes(5));
 
-    /// <summary>Transfers the leadership to another member. The call must go to the current leader.</summary>
+    /// <summary>Transfers the leadership to another member.</summary>
     /// <param name="target">The id of the new leader.</param>
-    public virtual Task MoveLeaderAsync(ulong target, CancellationToken cancellation = default)
+    /// <exception cref="EtcdException">
+    /// The kind is <see cref="EtcdErrorKind.NotLeader"/> if the current leader is at no address of this client's endpoints.
+    /// </exception>
+    public virtual async Task MoveLeaderAsync(ulong target, CancellationToken cancellation = default)
     {
-        var request = new MoveLeaderRequest { TargetID = target };
-        return CallMaintenanceAsync((maintenance, options) => maintenance.MoveLeaderAsync(request, options), false, cancellation);
+        await AuthenticateAsync(cancellation).ConfigureAwait(false);
+
+        // Only the client's own endpoints are called, so they may get the password if its token has expired.
+        await using var direct = new DirectMemberCalls(Connection) { LogsIn = true };
+        if (await new LeaderSearch(Connection, direct).FindAsync([], accepts: null, cancellation).ConfigureAwait(false)
+            is { } leader)
+        {
+            await leader.CallAsync(Move, cancellation).ConfigureAwait(false);
+            return;
+        }
+
+        // A proxy may still pass the request to the leader. Any other endpoint reports what is wrong.
+        await CallAsync(Move, isRead: false, cancellation).ConfigureAwait(false);
+
+        AsyncUnaryCall<MoveLeaderResponse> Move(CallInvoker calls, CallOptions options) =>
+            new Maintenance.MaintenanceClient(calls).MoveLeaderAsync(new MoveLeaderRequest { TargetID = target }, options);
+    }
+
+    /// <inheritdoc cref="MoveLeaderAsync(ulong, CancellationToken)"/>
+    /// <param name="target">The name of the new leader, or its id in hexadecimal.</param>
+    /// <inheritdoc cref="RemoveMemberAsync(string, CancellationToken)" path="/exception"/>
+    public virtual async Task MoveLeaderAsync(string target, CancellationToken cancellation = default)
+    {
+        ulong id = await new MemberReference(target).FindAsync(this, cancellation).ConfigureAwait(false);
+        await MoveLeaderAsync(id, cancellation).ConfigureAwait(false);
     }
 
     /// <summary>

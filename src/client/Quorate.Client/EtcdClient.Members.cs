@@ -67,6 +67,29 @@ public partial class EtcdClient
         CallAsync((calls, options) => new Cluster.ClusterClient(calls)
             .MemberRemoveAsync(new MemberRemoveRequest { ID = id }, options), isRead: false, cancellation);
 
+    /// <inheritdoc cref="RemoveMemberAsync(ulong, CancellationToken)"/>
+    /// <param name="member">The name of the member, or its id in hexadecimal.</param>
+    /// <exception cref="EtcdException">No member has that name or id (<see cref="EtcdErrorKind.MemberNotFound"/>).</exception>
+    /// <exception cref="ArgumentException">Several members have that name.</exception>
+    public virtual Task RemoveMemberAsync(string member, CancellationToken cancellation = default) =>
+        RemoveMemberAsync(member, TimeSpan.Zero, cancellation);
+
+    /// <summary>
+    /// Removes a member, and waits while the cluster refuses that because too few of the other voters have started, or have been
+    /// connected for 5 seconds.
+    /// </summary>
+    /// <param name="wait">How long to repeat a refused request; <see cref="Timeout.InfiniteTimeSpan"/> for no limit.</param>
+    public virtual Task RemoveMemberAsync(ulong id, TimeSpan wait, CancellationToken cancellation = default) =>
+        RemoveWhenReadyAsync(() => Task.FromResult(id), wait, cancellation);
+
+    /// <inheritdoc cref="RemoveMemberAsync(ulong, TimeSpan, CancellationToken)"/>
+    /// <inheritdoc cref="RemoveMemberAsync(string, CancellationToken)" path="/param|/exception"/>
+    public virtual Task RemoveMemberAsync(string member, TimeSpan wait, CancellationToken cancellation = default)
+    {
+        var reference = new MemberReference(member);
+        return RemoveWhenReadyAsync(() => reference.FindAsync(this, cancellation), wait, cancellation);
+    }
+
     /// <summary>Changes the peer URLs at which the other members reach a member.</summary>
     public virtual Task UpdateMemberAsync(ulong id, IEnumerable<string> peerUrls, CancellationToken cancellation = default)
     {
@@ -76,24 +99,34 @@ public partial class EtcdClient
             cancellation);
     }
 
+    /// <inheritdoc cref="UpdateMemberAsync(ulong, IEnumerable{string}, CancellationToken)"/>
+    /// <inheritdoc cref="RemoveMemberAsync(string, CancellationToken)" path="/param|/exception"/>
+    public virtual async Task UpdateMemberAsync(string member, IEnumerable<string> peerUrls,
+        CancellationToken cancellation = default)
+    {
+        ulong id = await new MemberReference(member).FindAsync(this, cancellation).ConfigureAwait(false);
+        await UpdateMemberAsync(id, peerUrls, cancellation).ConfigureAwait(false);
+    }
+
     /// <summary>Promotes a learner to a voting member.</summary>
     /// <param name="waitsForCatchUp">
     /// Whether to wait until the learner has caught up with the leader. If false, the call fails while the learner is behind.
     /// </param>
-    public virtual async Task PromoteMemberAsync(ulong id, bool waitsForCatchUp = false, CancellationToken cancellation = default)
+    public virtual Task PromoteMemberAsync(ulong id, bool waitsForCatchUp = false, CancellationToken cancellation = default) =>
+        RepeatForLearnerAsync(() => LearnerPromotion.RequestAsync(this, id, cancellation), waitsForCatchUp, cancellation);
+
+    /// <summary>Promotes a learner to a voting member. A voter may have the same name.</summary>
+    /// <param name="waitsForCatchUp">
+    /// Whether to wait until the learner has started, which gives it its name, and has caught up with the leader.
+    /// </param>
+    /// <inheritdoc cref="RemoveMemberAsync(string, CancellationToken)" path="/param|/exception"/>
+    public virtual async Task PromoteMemberAsync(string member, bool waitsForCatchUp = false,
+        CancellationToken cancellation = default)
     {
-        while (true)
-        {
-            try
-            {
-                await LearnerPromotion.RequestAsync(this, id, cancellation).ConfigureAwait(false);
-                return;
-            }
-            catch (EtcdException error) when (waitsForCatchUp && error.Kind == EtcdErrorKind.LearnerNotReady)
-            {
-                await Task.Delay(s_pause, Options.TimeProvider, cancellation).ConfigureAwait(false);
-            }
-        }
+        var reference = new MemberReference(member);
+        ulong id = await RepeatForLearnerAsync(() => reference.FindLearnerAsync(this, waitsForCatchUp, cancellation),
+            waitsForCatchUp, cancellation).ConfigureAwait(false);
+        await PromoteMemberAsync(id, waitsForCatchUp, cancellation).ConfigureAwait(false);
     }
 
     /// <summary>Waits until the process of a member has started, and returns the member. It waits through outages too.</summary>
@@ -195,6 +228,30 @@ public partial class EtcdClient
                 && (isRequested ? MemberChanger.IsNotReady(error) : error.IsTransient))
             {
                 retrying?.Invoke(error);
+                await Task.Delay(s_pause, Options.TimeProvider, cancellation).ConfigureAwait(false);
+            }
+        }
+    }
+
+    private Task<ulong> RemoveWhenReadyAsync(Func<Task<ulong>> find, TimeSpan wait, CancellationToken cancellation) =>
+        ChangeWhenReadyAsync(async () =>
+        {
+            ulong id = await find().ConfigureAwait(false);
+            await RemoveMemberAsync(id, cancellation).ConfigureAwait(false);
+            return id;
+        }, wait, retrying: null, cancellation);
+
+    /// <summary>Makes a request and, if the caller waits, repeats it while it fails because a learner is not ready.</summary>
+    private async Task<T> RepeatForLearnerAsync<T>(Func<Task<T>> request, bool waits, CancellationToken cancellation)
+    {
+        while (true)
+        {
+            try
+            {
+                return await request().ConfigureAwait(false);
+            }
+            catch (EtcdException error) when (waits && error.Kind == EtcdErrorKind.LearnerNotReady)
+            {
                 await Task.Delay(s_pause, Options.TimeProvider, cancellation).ConfigureAwait(false);
             }
         }

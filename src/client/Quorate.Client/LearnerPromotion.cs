@@ -35,7 +35,7 @@ internal static class LearnerPromotion
                 return await forwarded.ConfigureAwait(false);
             }
 
-            Task<MemberPromoteResponse> direct = members.CallAsync(leader, Promote, ending.Token);
+            Task<MemberPromoteResponse> direct = leader.CallAsync(Promote, ending.Token);
             return await ChooseAsync(forwarded, direct).ConfigureAwait(false);
         }
         finally
@@ -69,19 +69,19 @@ internal static class LearnerPromotion
     private static bool IsSettled(Task request) =>
         request.IsCompleted && request.Exception?.InnerException is not EtcdException { Kind: EtcdErrorKind.NotLeader };
 
-    /// <summary>Returns a URL at which the leader responds; null if there is none.</summary>
+    /// <summary>Returns null if the leader responds neither at its advertised URLs nor at an endpoint.</summary>
     /// <remarks>
     /// Anybody may listen at an advertised URL, so no password goes there. Nor does the token if several members advertise the
     /// URL, as they do with etcd's default, localhost.
     /// </remarks>
-    private static async Task<string?> FindLeaderAsync(EtcdClient client, DirectMemberCalls members,
+    private static async Task<LeaderSearch.Leader?> FindLeaderAsync(EtcdClient client, DirectMemberCalls members,
         CancellationToken cancellation)
     {
         ulong leader;
         MemberListResponse list;
         try
         {
-            leader = (await client.CallAsync(ReadStatus, isRead: true, cancellation).ConfigureAwait(false)).Leader;
+            leader = (await client.CallAsync(LeaderSearch.ReadStatus, isRead: true, cancellation).ConfigureAwait(false)).Leader;
             list = await ClusterObserver.ListMembersAsync(client.Connection, cancellation).ConfigureAwait(false);
         }
         catch (EtcdException)
@@ -90,36 +90,11 @@ internal static class LearnerPromotion
             return null;
         }
 
-        // A firewall may hide the advertised URLs, so ask the client's own endpoints too.
+        members.Urls.Learn(list);
         ILookup<bool, string> advertised = list.Members
             .SelectMany(member => member.ClientURLs, (member, url) => (IsLeader: member.ID == leader, Url: url))
             .ToLookup(each => each.IsLeader, each => each.Url);
-        using var search = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
-        string?[] found = await Task.WhenAll(advertised[true].Except(advertised[false]).Union(client.Options.Endpoints)
-            .Select(AskAsync)).ConfigureAwait(false);
-        cancellation.ThrowIfCancellationRequested();
-        return found.FirstOrDefault(url => url is not null);
-
-        async Task<string?> AskAsync(string url)
-        {
-            try
-            {
-                StatusResponse status = await members.CallAsync(url, ReadStatus, search.Token).ConfigureAwait(false);
-                if (status.Header?.ClusterId != list.Header.ClusterId || status.Header.MemberId != leader)
-                {
-                    return null;
-                }
-
-                await search.CancelAsync().ConfigureAwait(false);
-                return url;
-            }
-            catch (Exception error) when (error is EtcdException or OperationCanceledException)
-            {
-                return null;
-            }
-        }
+        return await new LeaderSearch(client.Connection, members).FindAsync(advertised[true].Except(advertised[false]),
+            header => header.ClusterId == list.Header.ClusterId, cancellation).ConfigureAwait(false);
     }
-
-    private static AsyncUnaryCall<StatusResponse> ReadStatus(CallInvoker calls, CallOptions options) =>
-        new Maintenance.MaintenanceClient(calls).StatusAsync(new StatusRequest(), options);
 }

@@ -74,13 +74,16 @@ internal sealed class MemberRelayRoute(ConsoleCall call, JsonTranscodedGrpcMetho
         EtcdClientOptions options = call.Client.Options;
         IEnumerable<string> endpoints = options.Endpoints.Except(cluster.Members.SelectMany(member => member.ClientURLs));
         bool isAtEndpoint = cluster.Header.MemberId == target.ID;
+        var callable = new CallableUrls(call.Client.Connection);
+        callable.Learn(cluster);
         foreach (string url in isAtEndpoint ? endpoints.Concat(target.ClientURLs) : target.ClientURLs.Concat(endpoints))
         {
-            if (DirectMemberCalls.OptionsFor(call.Client.Connection, url) is not { } direct)
+            if (callable.FindObstacle(url) is { } obstacle)
             {
-                _reasons.Add($"{url} has no TLS");
+                _reasons.Add($"{url} {obstacle}");
             }
-            else if (await TryAtAsync(url, direct with { Token = token }) is { } response)
+            else if (await TryAtAsync(url, DirectMemberCalls.OptionsFor(call.Client.Connection, url) with { Token = token })
+                is { } response)
             {
                 return response;
             }

@@ -21,7 +21,7 @@ public sealed class LearnerPromotionTests
             List = [new() { ID = 1, ClientURLs = { leader.Endpoint } }, new() { ID = 2 }],
         };
         await using FakeServer follower = await FakeServer.StartAsync(atFollower, new Statuses(id: 2), new Logins());
-        await using EtcdClient client = Connect(follower);
+        await using EtcdClient client = Connect(follower, atFollower);
 
         await client.PromoteMemberAsync(3);
 
@@ -40,7 +40,7 @@ public sealed class LearnerPromotionTests
         await using FakeServer leader = await FakeServer.StartAsync(atLeader, new Statuses(id: 1));
         var atFollower = new Members(_ => repeated.Task) { List = [new() { ID = 1, ClientURLs = { leader.Endpoint } }] };
         await using FakeServer follower = await FakeServer.StartAsync(atFollower, new Statuses(id: 2), new Logins());
-        await using EtcdClient client = Connect(follower);
+        await using EtcdClient client = Connect(follower, atFollower);
 
         await client.PromoteMemberAsync(3);
 
@@ -64,19 +64,37 @@ public sealed class LearnerPromotionTests
             ],
         };
         await using FakeServer follower = await FakeServer.StartAsync(atFollower, new Statuses(id: 2), new Logins());
-        await using EtcdClient client = Connect(follower);
+        await using EtcdClient client = Connect(follower, atFollower);
 
         EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => client.PromoteMemberAsync(3));
 
         Assert.Equal((EtcdErrorKind.NotLeader, false, !isShared), (error.Kind, logins.WasCalled, statuses.WasCalled));
     }
 
-    private static EtcdClient Connect(FakeServer member) =>
-        new(Patient.Options with { Endpoints = [member.Endpoint], User = "root", Password = "secret" });
+    [Fact]
+    public async Task A_stranger_on_this_host_gets_no_token_unless_the_endpoint_shows_that_the_members_run_here()
+    {
+        var statuses = new Statuses(id: null);
+        await using FakeServer stranger = await FakeServer.StartAsync(statuses);
+        var atFollower = new Members(_ => throw NotLeader) { List = [new() { ID = 1, ClientURLs = { stranger.Endpoint } }] };
+        await using FakeServer follower = await FakeServer.StartAsync(atFollower, new Statuses(id: 2), new Logins());
+        await using EtcdClient client = Connect(follower, advertiser: null);
+
+        EtcdException error = await Assert.ThrowsAsync<EtcdException>(() => client.PromoteMemberAsync(3));
+
+        Assert.Equal((EtcdErrorKind.NotLeader, false), (error.Kind, statuses.WasCalled));
+    }
+
+    /// <param name="advertiser">The service that is to list the endpoint as a client URL.</param>
+    private static EtcdClient Connect(FakeServer member, Members? advertiser)
+    {
+        advertiser?.List.Add(new Member { ID = 4, ClientURLs = { member.Endpoint } });
+        return new(Patient.Options with { Endpoints = [member.Endpoint], User = "root", Password = "secret" });
+    }
 
     private sealed class Members(Func<ServerCallContext, Task> promote) : Cluster.ClusterBase
     {
-        public Member[] List { get; init; } = [];
+        public List<Member> List { get; init; } = [];
 
         public int Promotions { get; private set; }
 

@@ -41,6 +41,8 @@ internal sealed class ModelCluster : ICallTransport
     /// <summary>Whether every membership change takes effect but returns a timeout error.</summary>
     public bool LosesAnswers { get; init; }
 
+    public bool RefusesRemovals { get; set; }
+
     public ulong Id { get; init; } = 7;
 
     public ulong History { get; init; } = 1;
@@ -172,9 +174,14 @@ internal sealed class ModelCluster : ICallTransport
             case MemberPromoteRequest promote:
                 Find(promote.ID, "promote").IsLearner = false;
                 return new MemberPromoteResponse();
+            case MemberRemoveRequest when RefusesRemovals:
+                throw Refusal(EtcdErrors.UnhealthyCluster);
             case MemberRemoveRequest remove:
                 Members.Remove(Find(remove.ID, "remove"));
                 return new MemberRemoveResponse();
+            case MemberUpdateRequest update:
+                _ = Find(update.ID, "update");
+                return new MemberUpdateResponse();
             case MoveLeaderRequest move when own.Id == Leader:
                 Leader = Find(move.TargetID, "lead").Id;
                 return new MoveLeaderResponse();

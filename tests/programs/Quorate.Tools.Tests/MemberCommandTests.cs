@@ -23,7 +23,7 @@ public sealed class MemberCommandTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _server = await FakeServer.StartAsync(new Members(_members), new Statuses(_status), _contacts);
+        _server = await FakeServer.StartAsync(new Members(_members), new Statuses(_status), _contacts, new Logins());
         Add(0xa1, "m1");
     }
 
@@ -263,6 +263,45 @@ public sealed class MemberCommandTests : IAsyncLifetime
             """, result.Output);
     }
 
+    [Theory]
+    [InlineData(true, "", " --cluster-secret SECRET_FILE\n")]
+    [InlineData(false, " --user=admin:secret", " --cert-file CERT_FILE --key-file KEY_FILE --peer-cert-file PEER_CERT_FILE "
+        + "--peer-key-file PEER_KEY_FILE --peer-trusted-ca-file PEER_CA_FILE --join-user admin --join-password-file "
+        + "PASSWORD_FILE\n")]
+    public async Task Member_replace_prints_placeholders_for_the_secret_or_the_certificates(bool hasSecret, string login,
+        string flags)
+    {
+        _contacts.Response = new() { Header = s_header, Secret = hasSecret ? new() : null };
+        _members[0].PeerURLs[0] = "https://a1:2380";
+        _members[0].ClientURLs.Add("https://[");
+        _members.Add(new Member { ID = 0xb2, IsLearner = true, PeerURLs = { "https://b2:2380" } });
+
+        string output = "";
+        for (int limit = 50; limit < 60_000 && output.Length == 0; limit *= 4)
+        {
+            output = (await RunAsync($"member replace m1 --peer-urls=https://b2:2380 --wait={limit}ms{login}")).Output;
+        }
+
+        Assert.Contains(flags, output, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("member remove m1")]
+    [InlineData("member replace m1 --name=m2 --peer-urls=http://b2:2380 --wait=60s")]
+    public async Task A_removal_says_which_endpoint_has_gone_and_what_to_write_instead(string line)
+    {
+        await using FakeServer successor = await FakeServer.StartAsync(new Members(_members),
+            new Statuses(new() { Header = new() { ClusterId = 7, MemberId = 0xb2 }, Leader = 0xb2 }));
+        _status.Leader = 0xb2;
+        _members[0].ClientURLs[0] = _server.Endpoint;
+        Add(0xb2, "m2").ClientURLs[0] = successor.Endpoint;
+
+        (int code, _, string error) = await RunAsync(line);
+
+        Assert.Equal((0, $"Note: {_server.Endpoint} led to the removed member. In --endpoints or ETCDCTL_ENDPOINTS, write "
+            + $"instead: {successor.Endpoint}\n"), (code, error));
+    }
+
     [Fact]
     public async Task Etcdctl_member_replace_reports_no_change_if_the_member_is_already_a_voter_at_the_given_peer_URL() =>
         Assert.Equal(
@@ -336,6 +375,12 @@ public sealed class MemberCommandTests : IAsyncLifetime
 
         public override Task<MemberPromoteResponse> MemberPromote(MemberPromoteRequest request, ServerCallContext context) =>
             Task.FromResult(new MemberPromoteResponse { Header = s_header });
+    }
+
+    public sealed class Logins : Protocol.Auth.AuthBase
+    {
+        public override Task<AuthenticateResponse> Authenticate(AuthenticateRequest request, ServerCallContext context) =>
+            Task.FromResult(new AuthenticateResponse { Token = "a.b.c" });
     }
 
     public sealed class ContactLists : Contacts.ContactsBase

@@ -35,6 +35,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
     public async Task<ClusterObservation> LookAsync(CancellationToken cancellation)
     {
         _list ??= await ListMembersAsync(client, cancellation).ConfigureAwait(false);
+        Calls.Urls.Learn(_list);
         string?[] urls = UrlsToAsk();
         _waiting.Clear();
         List<Answer> answers = await AskAllAsync(urls, cancellation).ConfigureAwait(false);
@@ -143,13 +144,13 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
         };
         long? silence = status is not null ? 0
             : contacts.Where(contact => contact.SilenceMs >= 0).MinBy(contact => contact.SilenceMs)?.SilenceMs;
+        bool isUnasked = plain.All(each => each != own && member.ClientURLs.Contains(each.Url!));
         return new MemberObservation(member.ID, member.Name, [.. member.PeerURLs], [.. member.ClientURLs], member.IsLearner,
             condition)
         {
             IsLeader = member.ID == leader,
             IsReplica = contacts.Any(contact => contact.Report is { StaysLearner: true }),
-            LacksTls = client.Endpoints.Resolver.RefusesAll(member.ClientURLs)
-                && plain.All(each => each != own && member.ClientURLs.Contains(each.Url!)),
+            WhyNotAsked = isUnasked ? Calls.Urls.ExplainRefusal(member.ClientURLs) : null,
             JoinUrls = client.Endpoints.Resolver.JoinUrlsOf(member.ClientURLs, member.PeerURLs),
             Waiting = _waiting.FirstOrDefault(host => host.PeerUrls.Intersect(member.PeerURLs).Any()),
             HasDiverged = own is { HasDiverged: true },

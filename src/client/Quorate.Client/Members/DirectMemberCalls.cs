@@ -23,7 +23,10 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
     /// </summary>
     public bool LogsIn { get; init; }
 
-    /// <summary>Whether to call plain URLs although all of the client's endpoints use TLS.</summary>
+    /// <summary>The URLs that may be called. The caller shows it each list of members from which it takes URLs.</summary>
+    public CallableUrls Urls { get; init; } = new(client);
+
+    /// <summary>Whether to call plain URLs although all endpoints use TLS. The client must have no login then.</summary>
     public bool UsesPlainUrls { get; init; }
 
     /// <summary>The time limit of each call. There always is one, because some of the members are expected to be dead.</summary>
@@ -56,7 +59,7 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
     /// <summary>Asks whether a member waits with --join at a URL. Returns null if none responds within a second.</summary>
     public async Task<WaitingMember?> FindWaitingAsync(string url, CancellationToken cancellation)
     {
-        if (OptionsFor(client, url) is not { Transport: null } options)
+        if (!Urls.Allows(url) || OptionsFor(client, url) is not { Transport: null } options)
         {
             return null;
         }
@@ -76,19 +79,17 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
     }
 
     /// <summary>Returns the options for a connection to one URL, without a user or a token.</summary>
-    /// <returns>Null if the client may not use the URL (see <see cref="EndpointResolver.Allows"/>).</returns>
-    public static EtcdClientOptions? OptionsFor(ClusterConnection client, string url, bool mayBePlain = false) =>
-        !mayBePlain && !client.Endpoints.Resolver.Allows(url) ? null : client.Options with
-        {
-            Endpoints = [EffectiveOptions.WithoutUser(url)],
-            DiscoveryDomain = null,
-            MemberRefresh = null,
-            WaitsForMember = false,
-            User = null,
-            Password = null,
-            Token = null,
-            LoggerFactory = NullLoggerFactory.Instance,
-        };
+    public static EtcdClientOptions OptionsFor(ClusterConnection client, string url) => client.Options with
+    {
+        Endpoints = [EffectiveOptions.WithoutUser(url)],
+        DiscoveryDomain = null,
+        MemberRefresh = null,
+        WaitsForMember = false,
+        User = null,
+        Password = null,
+        Token = null,
+        LoggerFactory = NullLoggerFactory.Instance,
+    };
 
     public async ValueTask DisposeAsync()
     {
@@ -111,8 +112,12 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
                 return known;
             }
 
-            EtcdClientOptions options = OptionsFor(client, url, UsesPlainUrls)
-                ?? throw new EtcdException(StatusCode.Unavailable, $"{url} was not called, because it has no TLS");
+            if (!UsesPlainUrls && Urls.FindObstacle(url) is { } obstacle)
+            {
+                throw new EtcdException(StatusCode.Unavailable, $"{url} was not called, because it {obstacle}");
+            }
+
+            EtcdClientOptions options = OptionsFor(client, url);
             if (LogsIn)
             {
                 options = options with { Token = client.Token, User = client.Options.User, Password = client.Options.Password };

@@ -12,8 +12,6 @@ namespace Quorate.Client.Members;
 /// </summary>
 internal sealed class EndpointClusterCheck(ClusterConnection client, DirectMemberCalls direct, CancellationToken cancellation)
 {
-    private readonly EndpointResolver _resolver = client.Endpoints.Resolver;
-
     /// <summary>
     /// Asks all members for their state, and adds a concern to the resulting health report (the verdict) for each of the client's
     /// endpoints that leads to another cluster or does not respond.
@@ -94,31 +92,23 @@ internal sealed class EndpointClusterCheck(ClusterConnection client, DirectMembe
 
     private async Task<Response[][]> AskAllAsync()
     {
-        IEnumerable<string> endpoints = client.Options.Endpoints.Select(each => each.Trim()).Where(each => each.Length > 0);
-        if (client.Options.DiscoveryDomain is { } domain)
+        try
         {
-            try
-            {
-                endpoints = (await _resolver.ExpandAsync(_resolver.Parse([])[0], cancellation).ConfigureAwait(false))
-                    .Select(target => $"{target.Uri.Scheme}://{target}");
-            }
-            catch (SocketException error)
-            {
-                return [[new Response(domain, null) { Failure = error.Message }]];
-            }
+            string[] endpoints = await OwnEndpoints.ListAsync(client, cancellation).ConfigureAwait(false);
+            return await Task.WhenAll(endpoints.Select(AskAddressesAsync)).ConfigureAwait(false);
         }
-
-        return await Task.WhenAll(endpoints.Distinct().Select(AskAddressesAsync)).ConfigureAwait(false);
+        catch (SocketException error)
+        {
+            return [[new Response(client.Options.DiscoveryDomain!, null) { Failure = error.Message }]];
+        }
     }
 
     private async Task<Response[]> AskAddressesAsync(string endpoint)
     {
         try
         {
-            IReadOnlyList<EndpointAddress> addresses = await _resolver.ResolveAsync(endpoint, cancellation)
-                .WaitAsync(direct.Timeout, client.Options.NetworkTime, cancellation).ConfigureAwait(false);
-            return await Task.WhenAll(addresses.Select(each =>
-                AskAsync(endpoint, addresses.Count > 1 ? ((IPEndPoint)each.Address).Address : null))).ConfigureAwait(false);
+            IPAddress?[] addresses = await OwnEndpoints.SplitAsync(client, endpoint, cancellation).ConfigureAwait(false);
+            return await Task.WhenAll(addresses.Select(address => AskAsync(endpoint, address))).ConfigureAwait(false);
         }
         catch (Exception error) when (error is SocketException or TimeoutException)
         {

@@ -19,5 +19,8 @@ public sealed record MemberChangeProgress(MemberChangeStep Step, string Text)
     /// <summary>With <see cref="MemberChangeStep.WaitingForStart"/>: the voters' --max-learners; 0 if it is unknown.</summary>
     internal int MaxLearners { get; init; }
 
+    /// <summary>With <see cref="MemberChangeStep.WaitingForStart"/>: how the voters protect their ports.</summary>
+    internal ClusterSecurity Security { get; init; }
+
     public override string ToString() => Text;
 }

@@ -185,7 +185,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
     /// Removes the old member, which is not up, before its successor exists. The silence must have lasted, and the other voters
     /// that are up must form a quorum. The old member may only be unreachable from this client, so the other members must also
     /// have lost contact with it. That last check is skipped if the successor cannot be added first and the cluster would still
-    /// tolerate a further failure after the removal, unless this client could not ask the old member for lack of TLS.
+    /// tolerate a further failure after the removal, unless this client may not call the old member's URLs.
     /// </summary>
     private async Task RemoveIfDeadAsync(MemberObservation old)
     {
@@ -193,15 +193,15 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
         bool canAdd = goal.PeerUrls.Count > 0 && goal.FitsBeside(old);
         if (spare < 0)
         {
-            MemberObservation? unasked = Verdict.Members.FirstOrDefault(each => each is { LacksTls: true, IsUp: false });
+            MemberObservation? unasked = Verdict.Members.FirstOrDefault(each => each is { WhyNotAsked: not null, IsUp: false });
             Wait($"too few of the other voters respond to remove {old.Label}"
-                + (unasked is null ? "" : $"; {unasked.Label} cannot be asked: {MemberObservation.NoTlsReason}"));
+                + (unasked is null ? "" : $"; {unasked.Label} cannot be asked: {unasked.WhyNotAsked}"));
         }
         else if (!HasLastingSilence(old))
         {
             Wait($"{old.Label} does not respond; confirming that it is down");
         }
-        else if (old.Condition == MemberCondition.Down || (spare > 0 && !canAdd && !old.LacksTls)
+        else if (old.Condition == MemberCondition.Down || (spare > 0 && !canAdd && old.WhyNotAsked is null)
             || await KeepsRefusingToAddAsync(old, canAdd).ConfigureAwait(false))
         {
             await RemoveAsync(old).ConfigureAwait(false);
@@ -251,9 +251,9 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
 
     private Task AwaitStart(MemberObservation? old, MemberObservation? absent)
     {
-        if (absent is { LacksTls: true })
+        if (absent is { WhyNotAsked: { } reason })
         {
-            Wait($"the new member {absent.Label} cannot be asked: {MemberObservation.NoTlsReason}");
+            Wait($"the new member {absent.Label} cannot be asked: {reason}");
         }
         else if (absent is { ClientUrls.Count: > 0 })
         {
@@ -272,6 +272,7 @@ internal sealed class MemberChanger(ClusterObserver observer, TimeProvider time,
             {
                 Name = goal.Name,
                 MaxLearners = Verdict.MaxLearners,
+                Security = ClusterSecurity.Of(voters),
                 JoinUrls = [.. voters.Where(voter => voter != old || voters.Length == 1)
                     .SelectMany(voter => voter.JoinUrls).Distinct()],
                 Addition = absent is null ? null

@@ -33,6 +33,6 @@ internal static class MemberLookup
         $"no member has the name or ID {text}; the members are "
         + string.Join(", ", members.Select(member => member.IsStarted ? member.Name : $"{member.IdText} (not started)"));
 
-    private static ulong? ParseId(string text) =>
+    public static ulong? ParseId(string text) =>
         ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id) ? id : null;
 }

@@ -133,11 +133,12 @@ internal static class ClusterConcernFinder
 
     private static Concern Absent(ClusterVerdict cluster, MemberObservation member)
     {
-        if (member is { Condition: MemberCondition.Silent, LacksTls: true }
+        if (member is { Condition: MemberCondition.Silent, WhyNotAsked: { } reason }
             && !cluster.Members.SelectMany(each => each.Report.Contacts).Any(each => each.MemberId == member.Id))
         {
+            string url = reason == MemberObservation.NoTlsReason ? "an https URL" : "an address that other hosts reach";
             return new Concern(ConcernKind.Other, member.Id, $"{member.Label} cannot be asked, and so does not count as up: "
-                + $"{MemberObservation.NoTlsReason}. Let it advertise an https URL, or add its URL to the endpoints");
+                + $"{reason}. Let it advertise {url}, or add its URL to the endpoints");
         }
 
         if (member is { IsLearner: false, Condition: MemberCondition.Down or MemberCondition.Silent, Waiting: { } host })
@@ -172,7 +173,7 @@ internal static class ClusterConcernFinder
             MemberCondition.Behind when member.IsReplica =>
                 "runs, but does not keep up with the voters. If this persists, check its link, its disk and its log",
             MemberCondition.Behind => "runs, but does not keep up with the others. If this persists, check its disk and its log",
-            MemberCondition.Silent when !member.LacksTls =>
+            MemberCondition.Silent when member.WhyNotAsked is null =>
                 $"does not respond at {string.Join(',', member.ClientUrls)}. If it is down, start it",
             _ => $"is not connected at {peers}{error}. Start it, or repair its network",
         };

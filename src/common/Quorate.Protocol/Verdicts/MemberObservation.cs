@@ -10,7 +10,7 @@ namespace Quorate;
 public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<string> PeerUrls, IReadOnlyList<string> ClientUrls,
     bool IsLearner, MemberCondition Condition)
 {
-    /// <summary>Why a client does not ask a member that <see cref="LacksTls"/>.</summary>
+    /// <summary>Why a client with TLS does not ask a member that has only plain URLs.</summary>
     internal const string NoTlsReason = "it has no client URL with TLS, and all given endpoints use TLS";
 
     public bool IsLeader { get; init; }
@@ -65,8 +65,8 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     /// </summary>
     internal ContactListResponse Report { get; private init; } = new();
 
-    /// <summary>Whether the observer has not used the member's client URLs, because none of them has TLS.</summary>
-    internal bool LacksTls { get; init; }
+    /// <summary>Why the observer may use none of the member's client URLs; null if it may.</summary>
+    internal string? WhyNotAsked { get; init; }
 
     /// <summary>The URLs for a suggested --join. A plain one there lets the new member send its password without TLS.</summary>
     internal IEnumerable<string> JoinUrls { get => field ?? DialableUrls.Of(ClientUrls, PeerUrls); init; }

@@ -18,7 +18,7 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
 {
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(500);
 
-    private DirectMemberCalls _direct = Connect(client);
+    private DirectMemberCalls _direct = Connect(client, new CallableUrls(client.Connection));
     private MemberListResponse? _list;
     private IEnumerable<string> _spareUrls = [];
     private bool _wasKnown;
@@ -71,7 +71,7 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
             {
                 // The leader was not among the members that answered. Reconnect, because behind a load balancer only a new
                 // connection can lead to another member.
-                await Interlocked.Exchange(ref _direct, Connect(client)).DisposeAsync().ConfigureAwait(false);
+                await Interlocked.Exchange(ref _direct, Connect(client, _direct.Urls)).DisposeAsync().ConfigureAwait(false);
             }
 
             await Task.Delay(s_pause).ConfigureAwait(false);
@@ -82,7 +82,8 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
     /// Creates connections that log in at each member. A spare that has replaced a voter starts from a snapshot, so it does not
     /// know the tokens that were issued before.
     /// </summary>
-    private static DirectMemberCalls Connect(EtcdClient client) => new(client.Connection) { LogsIn = true };
+    private static DirectMemberCalls Connect(EtcdClient client, CallableUrls urls) =>
+        new(client.Connection) { LogsIn = true, Urls = urls };
 
     /// <summary>
     /// Returns the result of the first call to succeed. If all calls fail, it throws the error of <c>calls[0]</c>.
@@ -122,10 +123,10 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
         }
 
         var request = new DrainRequest { Name = name, ClusterId = _list.Header.ClusterId, WasKnown = _wasKnown };
-        Member? unasked = _list.Members
-            .FirstOrDefault(member => !member.IsLearner && client.Connection.Endpoints.Resolver.RefusesAll(member.ClientURLs));
-        string reason = "no leader responds"
-            + (unasked is null ? "" : $"; {unasked.Name} was not asked: {MemberObservation.NoTlsReason}");
+        direct.Urls.Learn(_list);
+        string reason = "no leader responds" + _list.Members.Where(member => !member.IsLearner)
+            .Select(voter => direct.Urls.ExplainRefusal([.. DialableUrls.Of(voter.ClientURLs, voter.PeerURLs)]) is { } refusal
+                ? $"; {voter.Name} was not asked: {refusal}" : null).FirstOrDefault(text => text is not null);
         Task<DrainResponse>[] asked = [.. Urls().Select(url => direct.CallAsync(url,
             (calls, options) => new Contacts.ContactsClient(calls).DrainAsync(request, options), CancellationToken.None))];
         await foreach (Task<DrainResponse> call in Task.WhenEach(asked).ConfigureAwait(false))

@@ -18,6 +18,8 @@ internal static class EndpointCommands
     private static readonly Flag<long> s_rev = Flag.Integer("rev", 0,
         "Last revision to include in the hash; 0 means the latest one");
 
+    private static readonly TimeSpan s_lookupTimeout = TimeSpan.FromSeconds(2);
+
     public static readonly IReadOnlyList<CtlCommand> All =
     [
         new("endpoint health", "", "Checks that each endpoint serves a linearizable read and reports no stall or alarm",
@@ -36,6 +38,12 @@ internal static class EndpointCommands
     {
         if (!context.Flags.Get(AllMembers))
         {
+            var given = new EtcdClientOptions { Endpoints = context.Endpoints, Proxies = context.Proxies };
+            foreach (string warning in await SharedNameWarning.FindAsync(given, s_lookupTimeout).ConfigureAwait(false))
+            {
+                await Console.Error.WriteLineAsync(warning).ConfigureAwait(false);
+            }
+
             return context.Endpoints;
         }
 

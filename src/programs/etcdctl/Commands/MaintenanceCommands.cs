@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using Quorate.Client;
+using Quorate.Client.Members;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol;
@@ -153,12 +154,12 @@ internal static class MaintenanceCommands
         return failed ? ExitCodes.Error : ExitCodes.Success;
     }
 
-    private static async Task WarnOfPriorityAsync(EtcdClient client, ulong target)
+    private static async Task WarnOfPriorityAsync(LeaderSearch.Leader former, ulong target)
     {
         try
         {
-            ContactListResponse own = await client.CallAsync((calls, options) => new Contacts.ContactsClient(calls)
-                .ContactListAsync(new ContactListRequest(), options), isRead: false).ConfigureAwait(false);
+            ContactListResponse own = await former.CallAsync((calls, options) => new Contacts.ContactsClient(calls)
+                .ContactListAsync(new ContactListRequest(), options), CancellationToken.None).ConfigureAwait(false);
             Dictionary<ulong, long> priorities = own.Contacts.Where(each => each.Report is { StaysLearner: false })
                 .ToDictionary(each => each.MemberId, each => each.Report.LeaderPriority);
             priorities[own.Header.MemberId] = own.LeaderPriority;
@@ -185,40 +186,31 @@ internal static class MaintenanceCommands
 
         var member = new MemberArgument(context.Arguments[0], error => error);
         IReadOnlyList<string> endpoints = await context.TargetsAsync().ConfigureAwait(false);
-        foreach (string endpoint in endpoints)
+        var noLeader = new CommandException(ExitCodes.BadArguments,
+            $"no leader endpoint given at [{string.Join(' ', endpoints)}]", EtcdErrors.NoLeader);
+        await using EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
+        ulong target;
+        try
         {
-            await using EtcdClient client = await context.ConnectToOneAsync(endpoint).ConfigureAwait(false);
-            ulong target;
-            try
-            {
-                target = await member.FindAsync(client).ConfigureAwait(false);
-            }
-            catch (EtcdException error) when (error.Kind == EtcdErrorKind.NotSupportedForLearner)
-            {
-                // Go etcd's learner refuses to list the members, which looking up a name needs. It cannot be the leader, so try
-                // the next endpoint.
-                continue;
-            }
-
-            StatusResponse status = await client
-                .CallAsync((calls, options) => new Maintenance.MaintenanceClient(calls)
-                    .StatusAsync(new StatusRequest(), options), isRead: true).ConfigureAwait(false);
-            if (status.Leader == status.Header.MemberId)
-            {
-                MoveLeaderResponse response = await client
-                    .CallAsync((calls, options) => new Maintenance.MaintenanceClient(calls)
-                        .MoveLeaderAsync(new MoveLeaderRequest { TargetID = target }, options), isRead: false)
-                    .ConfigureAwait(false);
-                context.Printer.Print(response, () =>
-                    context.Printer.Line($"Leadership transferred from {status.Header.MemberId:x} to {target:x}"),
-                    json => json.Object(() => json.Header("header", response.Header)));
-                await WarnOfPriorityAsync(client, target).ConfigureAwait(false);
-                return ExitCodes.Success;
-            }
+            target = await member.FindAsync(client).ConfigureAwait(false);
+        }
+        catch (EtcdException error) when (error.Kind == EtcdErrorKind.NotSupportedForLearner)
+        {
+            // Go etcd's learner refuses to list the members, and no voter has responded instead.
+            throw noLeader;
         }
 
-        throw new CommandException(ExitCodes.BadArguments, $"no leader endpoint given at [{string.Join(' ', endpoints)}]",
-            EtcdErrors.NoLeader);
+        // The search ignores errors, so first report a cluster that is down or refuses the user.
+        await CtlContext.WaitForMemberAsync(client, CancellationToken.None).ConfigureAwait(false);
+        await using var direct = new DirectMemberCalls(client.Connection) { LogsIn = true };
+        LeaderSearch.Leader leader = await new LeaderSearch(client.Connection, direct)
+            .FindAsync([], accepts: null, CancellationToken.None).ConfigureAwait(false) ?? throw noLeader;
+        MoveLeaderResponse response = await leader.CallAsync((calls, options) => new Maintenance.MaintenanceClient(calls)
+            .MoveLeaderAsync(new MoveLeaderRequest { TargetID = target }, options), CancellationToken.None).ConfigureAwait(false);
+        context.Printer.Print(response, () => context.Printer.Line($"Leadership transferred from {leader.Id:x} to {target:x}"),
+            json => json.Object(() => json.Header("header", response.Header)));
+        await WarnOfPriorityAsync(leader, target).ConfigureAwait(false);
+        return ExitCodes.Success;
     }
 
     private static async Task<int> DowngradeAsync(CtlContext context, DowngradeRequest.Types.DowngradeAction action)

@@ -16,12 +16,17 @@ internal static class MemberChangeRunner
     public static FlagSet Flags(FlagSet flags) => flags.Add(Wait);
 
     /// <summary>Repeats one request while the cluster is not ready, so that a script can make one change after another.</summary>
-    public static async Task<T> RunAsync<T>(CtlContext context, Func<EtcdClient, Task<T>> change)
+    /// <param name="finish">Runs after the change, while the client is still open.</param>
+    public static async Task<T> RunAsync<T>(CtlContext context, Func<EtcdClient, Task<T>> change,
+        Func<EtcdClient, T, Task>? finish = null)
     {
         TimeSpan wait = WaitOf(context);
         await using EtcdClient client = await context.ConnectAsync(wait: wait, rotates: wait.Ticks > 0).ConfigureAwait(false);
         HashSet<string> shown = [];
-        return await client.ChangeWhenReadyAsync(() => change(client), wait, Show, CancellationToken.None).ConfigureAwait(false);
+        T result = await client.ChangeWhenReadyAsync(() => change(client), wait, Show, CancellationToken.None)
+            .ConfigureAwait(false);
+        await (finish?.Invoke(client, result) ?? Task.CompletedTask).ConfigureAwait(false);
+        return result;
 
         void Show(EtcdException error)
         {
@@ -33,17 +38,20 @@ internal static class MemberChangeRunner
     }
 
     /// <summary>Runs a change of several steps that ends with a new voter. Prints its progress, and then that voter.</summary>
-    public static async Task<int> RunStepsAsync(CtlContext context,
+    /// <param name="replaced">The name or ID of the member that the change removes; null if it only adds one.</param>
+    public static async Task<int> RunStepsAsync(CtlContext context, string? replaced,
         Func<EtcdClient, IProgress<MemberChangeProgress>, CancellationToken, Task<MemberInfo>> change)
     {
         TimeSpan wait = WaitOf(context);
         Printer printer = context.Printer;
         using var limit = new CancellationTokenSource(wait > TimeSpan.Zero && wait.Days < 40 ? wait : Timeout.InfiniteTimeSpan);
         await using EtcdClient client = await context.ConnectAsync(wait: wait, rotates: true).ConfigureAwait(false);
-        var progress = new MemberProgressOutput(printer);
+        var progress = new MemberProgressOutput(printer, context.Flags);
+        MemberInfo[] before;
         MemberInfo added;
         try
         {
+            before = replaced is null ? [] : await GoneEndpointNotice.ListAsync(client, limit.Token).ConfigureAwait(false);
             added = await change(client, progress, limit.Token).ConfigureAwait(false);
         }
         catch (ArgumentException mistake)
@@ -64,6 +72,8 @@ internal static class MemberChangeRunner
             () => printer.Line($"{outcome}: {added.Name} ({added.IdText}) is a voter at {string.Join(',', added.PeerUrls)}"),
             json => json.Object(() => json.Name("member").Member(member, context.IsHex)),
             () => MemberOutput.Fields(printer, member), () => MemberOutput.TableOf([member]));
+        MemberInfo[] others = [.. before.Where(each => each.Id != added.Id)], removed = MemberLookup.Find(others, replaced ?? "");
+        await GoneEndpointNotice.PrintAsync(context, client, removed, [.. others.Except(removed), added]).ConfigureAwait(false);
         return ExitCodes.Success;
     }
 

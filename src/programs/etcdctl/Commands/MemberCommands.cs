@@ -78,7 +78,7 @@ internal static class MemberCommands
         var request = new MemberAddRequest { IsLearner = context.Flags.Get(s_learner), PeerURLs = { Checked(urls) } };
         if (context.Flags.Get(s_promote))
         {
-            return await MemberChangeRunner.RunStepsAsync(context, (client, progress, limit) =>
+            return await MemberChangeRunner.RunStepsAsync(context, replaced: null, (client, progress, limit) =>
                 client.AddAndPromoteMemberAsync(name, request.PeerURLs, progress, limit)).ConfigureAwait(false);
         }
 
@@ -125,7 +125,7 @@ internal static class MemberCommands
             NewName = context.Flags.Get(s_name),
             NewPeerUrls = context.Flags.Get(s_peerUrls) is { Length: > 0 } urls ? Checked(urls) : [],
         };
-        return MemberChangeRunner.RunStepsAsync(context,
+        return MemberChangeRunner.RunStepsAsync(context, old,
             (client, progress, limit) => client.ReplaceMemberAsync(replacement, progress, limit));
     }
 
@@ -133,14 +133,21 @@ internal static class MemberCommands
     {
         var member = MemberArgument.Of(context);
         ulong id = 0;
-        MemberRemoveResponse response = await MemberChangeRunner.RunAsync(context, async client =>
+        MemberInfo[] before = [];
+        await MemberChangeRunner.RunAsync(context, async client =>
         {
             id = await member.FindAsync(client).ConfigureAwait(false);
+            before = await GoneEndpointNotice.ListAsync(client, CancellationToken.None).ConfigureAwait(false);
             return await client.CallAsync((calls, options) => new Cluster.ClusterClient(calls)
                 .MemberRemoveAsync(new MemberRemoveRequest { ID = id }, options), isRead: false).ConfigureAwait(false);
+        },
+        (client, response) =>
+        {
+            Print(context, response, response.Header, response.Members,
+                $"Member {Id(id)} removed from cluster {Id(response.Header.ClusterId)}");
+            return GoneEndpointNotice.PrintAsync(context, client, before.Where(each => each.Id == id),
+                before.Where(each => each.Id != id));
         }).ConfigureAwait(false);
-        Print(context, response, response.Header, response.Members,
-            $"Member {Id(id)} removed from cluster {Id(response.Header.ClusterId)}");
         return ExitCodes.Success;
     }
 

@@ -22,15 +22,16 @@ internal static class MemberSurvey
         MemberListResponse list = await ClusterObserver.ListMembersAsync(client, cancellation).ConfigureAwait(false);
         Dictionary<ulong, T> responses = [];
         Dictionary<string, EtcdException> errors = [];
-        EndpointResolver resolver = client.Endpoints.Resolver;
+        var callable = new CallableUrls(client);
+        callable.Learn(list);
         string[] urls =
-            [.. list.Members.SelectMany(member => member.ClientURLs).Where(resolver.Allows).Union(client.Options.Endpoints)];
+            [.. list.Members.SelectMany(member => member.ClientURLs).Where(callable.Allows).Union(client.Options.Endpoints)];
 
         // Several members may share the URL of a load balancer. Each round opens new connections, which may lead to members that
         // have not responded yet.
         for (int round = 0; round < 4 * list.Members.Count && urls.Length > 0 && responses.Count < list.Members.Count; round++)
         {
-            await using var calls = new DirectMemberCalls(client);
+            await using var calls = new DirectMemberCalls(client) { Urls = callable };
             string? token = client.Token;
             await Task.WhenAll(urls.Select(url => AskAsync(calls, url))).ConfigureAwait(false);
             if (round == 0 && errors.Values.Any(error => ClusterConnection.IsStale(error.Detail)) && client.ForgetToken(token))
@@ -58,7 +59,7 @@ internal static class MemberSurvey
         {
             _ when responses.ContainsKey(member.ID) => "",
             { ClientURLs: [] } => "it has not started",
-            _ when resolver.RefusesAll(member.ClientURLs) => MemberObservation.NoTlsReason,
+            _ when callable.ExplainRefusal(member.ClientURLs) is { } reason => reason,
             _ => errors.Where(each => Has(member, each.Key)).Select(each => TextOf(each.Value))
                 .FirstOrDefault("its client URL leads to another member"),
         };

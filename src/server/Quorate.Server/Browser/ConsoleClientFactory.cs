@@ -3,6 +3,7 @@ using System.Diagnostics;
 using Microsoft.AspNetCore.Http;
 using Quorate.Client;
 using Quorate.Client.Connections;
+using Quorate.Client.Members;
 using Quorate.Diagnostics.Supervision;
 
 namespace Quorate.Server.Browser;
@@ -20,7 +21,7 @@ internal sealed class ConsoleClientFactory(int maxMessageBytes, Supervisor super
     /// <summary>
     /// A placeholder address for this member. Calls to it are handled within the process, so it is never dialled.
     /// </summary>
-    private const string Self = "0.0.0.0:1";
+    private const string Self = CallableUrls.HostingMember;
 
     /// <summary>
     /// The maximum size in bytes of a response to the console's clients, unless <c>maxMessageBytes</c> is larger. The member's

@@ -114,10 +114,7 @@ public sealed partial class FoundingStory
     private static async Task ByProgramAsync(ClusterMember[] three, Host added, string? clientNamespace)
     {
         string program = Programs.Sample("MemberManagement");
-        string[] arguments = [Ctl.EndpointsOf(three), added.PeerUrl];
-        string output = clientNamespace is null
-            ? await Command.OutputAsync(program, arguments)
-            : await Command.OutputAsync("ip", ["netns", "exec", clientNamespace, program, .. arguments]);
+        string output = await RunAsync(Ctl.EndpointsOf(three), added.PeerUrl);
         string[][] lists = [.. output.Split("members:\n", StringSplitOptions.RemoveEmptyEntries)[0].Split("after the ")
             .Select(part => part.Split('\n').Where(line => line.StartsWith("  ", StringComparison.Ordinal)).Order().ToArray())];
         Assert.Equal([3, 4, 3], lists.Select(list => list.Length));
@@ -130,6 +127,11 @@ public sealed partial class FoundingStory
                 $" {member.Name} peers={member.Host.PeerUrl} clients={member.Host.ClientUrl}",
                 StringComparison.Ordinal));
         }
+
+        Assert.EndsWith($"done: lead {three[1].Name}\n", await RunAsync(Ctl.EndpointsOf(three), "lead", three[1].Name));
+
+        Task<string> RunAsync(params string[] arguments) => clientNamespace is null ? Command.OutputAsync(program, arguments)
+            : Command.OutputAsync("ip", ["netns", "exec", clientNamespace, program, .. arguments]);
     }
 
     /// <summary>

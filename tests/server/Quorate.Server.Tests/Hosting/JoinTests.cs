@@ -290,16 +290,18 @@ public sealed class JoinTests : IDisposable
     }
 
     [Theory]
-    [InlineData("http", true)]
-    [InlineData("https", false)]
-    public async Task A_joining_member_never_sends_its_password_unencrypted_if_its_join_urls_use_https(string scheme, bool logsIn)
+    [InlineData("http://127.0.0.1:1", true)]
+    [InlineData("https://127.0.0.1:1", false)]
+    [InlineData("http://remote.invalid:1", false)]
+    public async Task A_joining_member_sends_its_password_to_a_plain_or_loopback_URL_only_if_its_join_urls_are_such(string join,
+        bool logsIn)
     {
         await using EtcdServer server = await EtcdServer.StartAsync(Embedded("plain"), _limit.Token);
         await using var root = new EtcdClient(Patient.Options with { Endpoints = server.ClientUrls });
         await root.AddUserAsync("root", "pw", _limit.Token);
         await root.GrantRoleAsync("root", "root", _limit.Token);
         await root.EnableAuthAsync(_limit.Token);
-        EtcdOptions options = Parse($"--join={scheme}://127.0.0.1:1", "--join-user=root:pw");
+        EtcdOptions options = Parse($"--join={join}", "--join-user=root:pw");
         var network = new JoinNetwork(options.Join, options.UrlsToJoin, tls: null,
             new OwnIdsExpectedByPeers(TimeProvider.System));
 

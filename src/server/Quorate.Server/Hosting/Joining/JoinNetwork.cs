@@ -38,6 +38,7 @@ internal sealed class JoinNetwork : IJoinNetwork
     private readonly OwnIdsExpectedByPeers _calls;
     private readonly ConnectionFlagValues _tls;
     private readonly EndpointResolver _given;
+    private readonly bool _joinsOwnHost;
     private readonly ConcurrentDictionary<JoinEndpoint, string?> _tokens = new();
 
     /// <summary>
@@ -52,6 +53,7 @@ internal sealed class JoinNetwork : IJoinNetwork
     public JoinNetwork(JoinFlags flags, IReadOnlyList<EtcdUrl> urls, FileTlsOptions? tls, OwnIdsExpectedByPeers calls)
     {
         (_flags, _calls, _given) = (flags, calls, new(new() { Endpoints = [.. urls.Select(url => url.Text)] }));
+        _joinsOwnHost = urls.Any(url => LoopbackRule.LeadsToOwnHost(url.Text));
         _tls = new ConnectionFlagValues { Tls = tls };
         _ = ReadPassword();
     }
@@ -278,9 +280,11 @@ internal sealed class JoinNetwork : IJoinNetwork
 
     /// <summary>
     /// Whether the password may be sent to an endpoint. Calls without it go to any URL, because they carry no secret, and a
-    /// joining member must not overlook a running cluster.
+    /// joining member must not overlook a running cluster. A remote voter may advertise 127.0.0.1, where any local program may
+    /// listen, so such a URL gets the password only if --join leads to this host too.
     /// </summary>
-    private bool MayLogIn(JoinEndpoint endpoint) => _flags.User.Value.Length > 0 && _given.Allows(endpoint.Url);
+    private bool MayLogIn(JoinEndpoint endpoint) => _flags.User.Value.Length > 0 && _given.Allows(endpoint.Url)
+        && (_joinsOwnHost || !LoopbackRule.LeadsToOwnHost(endpoint.Url));
 
     private Task<T> CallAsync<T>(JoinEndpoint endpoint, Func<Cluster.ClusterClient, CallOptions, AsyncUnaryCall<T>> call,
         TimeSpan timeout, CancellationToken cancellation) =>
