@@ -1,5 +1,4 @@
 using Quorate.Backup.Offline;
-using Quorate.Backup.Restore;
 using Quorate.CommandLine;
 using Quorate.Replication.Recovering;
 
