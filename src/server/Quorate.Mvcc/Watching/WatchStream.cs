@@ -144,6 +144,7 @@ internal sealed class WatchStream : IDisposable
                 NotifiesProgress = request.ProgressNotify,
                 StartsCompacted = request.StartRevision > 0 && request.StartRevision < _feed.Hub.Keyspace.CompactedRevision,
                 Next = request.StartRevision > 0 ? request.StartRevision : current + 1,
+                LastEvent = request.StartRevision - 1,
             };
             if (!_feed.TryAdd(watcher))
             {
@@ -245,8 +246,11 @@ internal sealed class WatchStream : IDisposable
     /// last call. Does nothing while the last call is still being processed, or while at least twice <c>MaxAnswers</c> responses
     /// without events wait for the client.
     /// </summary>
-    /// <param name="includesActive">Whether watches that have had events since then get one too.</param>
-    public void NotifyProgress(bool includesActive = false)
+    /// <param name="isBeforeEnd">
+    /// Whether the stream is about to end. Watches that have had events since the last call then get a response too, unless
+    /// their last event has its revision. jetcd and older Go clients resume at that revision, and would get the event again.
+    /// </param>
+    public void NotifyProgress(bool isBeforeEnd = false)
     {
         lock (_feed.Lock)
         {
@@ -258,7 +262,7 @@ internal sealed class WatchStream : IDisposable
             _isNotifying = true;
         }
 
-        _feed.Hub.PostAfterChanges(_feed, revision => Notify(revision, includesActive));
+        _feed.Hub.PostAfterChanges(_feed, revision => Notify(revision, isBeforeEnd));
     }
 
     /// <summary>
@@ -398,12 +402,13 @@ internal sealed class WatchStream : IDisposable
         OpenRoom();
     }
 
-    private IEnumerator<int> Notify(long revision, bool includesActive)
+    private IEnumerator<int> Notify(long revision, bool isBeforeEnd)
     {
         yield return _watchers.Count / 16;
         foreach (Watcher watcher in Watchers.ToArray())
         {
-            if (watcher.NotifiesProgress && (includesActive || !watcher.WasActive) && watcher.IsAt(revision))
+            bool isDue = isBeforeEnd ? watcher.LastEvent < revision : !watcher.WasActive;
+            if (watcher.NotifiesProgress && isDue && watcher.IsAt(revision))
             {
                 Queue.OfferAnswer(new WatchOutput { WatchId = watcher.Id, Revision = revision });
             }

@@ -95,6 +95,7 @@ internal sealed class WatchStreamSendQueue
 
         _lastEvents = events;
         watcher.WasActive = true;
+        watcher.LastEvent = events[^1].Revision;
         Enqueue(new Entry(WatchOutput.Of(watcher, revision, events), watcher, bytes, shared) { List = list });
         return true;
     }

@@ -41,6 +41,12 @@ internal sealed class Watcher(WatchStream stream, long id, KeyRange range, long 
     /// </summary>
     public long Next { get; set; }
 
+    /// <summary>
+    /// The revision of the last event that was queued for the client. Before the first one, it is the revision before the
+    /// requested start, where a resumed watch has had its last event; -1 if no start was requested.
+    /// </summary>
+    public long LastEvent { get; set; }
+
     public WatcherState State { get; set; }
 
     public WatchGroup Group { get; set; } = null!;

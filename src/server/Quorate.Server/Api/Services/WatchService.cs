@@ -57,7 +57,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         using WatchStream stream = services.Member.Watches.Open(services.AccountOf(context));
         (context as ClientCall)?.Progressed += stream.Queue.Touch;
         using CancellationTokenRegistration notice =
-            _stopNotice.Token.UnsafeRegister(_ => stream.NotifyProgress(includesActive: true), null);
+            _stopNotice.Token.UnsafeRegister(_ => stream.NotifyProgress(isBeforeEnd: true), null);
         stream.Footprint = (context as ClientCall)?.Caller.Footprint;
         _permissions.Add(stream, services.Identity.Certificates.UserOf(context));
         services.Calls.Load.Track(stream, () => ServiceContext.OriginOf(context));
@@ -228,7 +228,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
                 return;
             }
 
-            stream.NotifyProgress(includesActive: tick.IsCanceled);
+            stream.NotifyProgress(isBeforeEnd: tick.IsCanceled);
         }
     }
 }
