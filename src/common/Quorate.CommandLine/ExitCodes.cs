@@ -13,5 +13,11 @@ internal static class ExitCodes
     /// <summary>The code of "import --dry-run --exit-code" for a cluster that differs from the file.</summary>
     public const int Differs = 6;
 
+    /// <summary>
+    /// The code of "lock --wait" for a lock that stays held. It is EX_TEMPFAIL of sysexits.h, because "lock" also passes on the
+    /// codes of its command, which are mostly low.
+    /// </summary>
+    public const int LockHeld = 75;
+
     public const int BadArguments = 128;
 }

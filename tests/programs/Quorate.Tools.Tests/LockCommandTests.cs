@@ -94,6 +94,22 @@ public sealed class LockCommandTests
         Assert.Equal((0, "door/ff"), (code, keys.Deleted));
     }
 
+    [Theory]
+    [InlineData("--wait=0", 2)]
+    [InlineData("--wait=100ms", 2)]
+    [InlineData("--wait=-1s", 128)]
+    public async Task With_wait_a_cluster_that_cannot_be_reached_is_not_taken_for_a_held_lock(string flag, int expected)
+    {
+        await using FakeServer server = await FakeServer.StartAsync();
+        await using var relay = new Relay(server.Endpoint);
+        relay.Cut();
+
+        (int code, _, _) =
+            await InProcessEtcdctl.RunAsync([$"--endpoints={relay.Endpoint}", "lock", flag, "--command-timeout=100ms", "door"]);
+
+        Assert.Equal(expected, code);
+    }
+
     /// <summary>Grants a lease and never renews it. Reports an attempt that comes after twice its TTL.</summary>
     private sealed class Outage(Action outlasted, int ttl = 1) : Lease.LeaseBase
     {

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Runtime.InteropServices;
 using Microsoft.Win32.SafeHandles;
 using Quorate.CommandLine;
@@ -42,8 +43,9 @@ internal static class ChildProcess
     }
 
     /// <summary>
-    /// Like <see cref="Run"/>, for a command that reads this process's input and can be stopped. After a stop, it returns only
-    /// when the command's descendants have ended too, or were sent SIGKILL. A program may run only one such command.
+    /// Like <see cref="Run"/>, for a command that reads this process's input and can be stopped. After a stop, or if a signal
+    /// has ended the command, it returns only when the command's descendants have ended too, or were sent SIGKILL. A program may
+    /// run only one such command.
     /// </summary>
     public static async Task<(int Code, string? Fault)> RunAsync(IReadOnlyList<string> words,
         IReadOnlyDictionary<string, string> environment, StopRules rules)
@@ -65,15 +67,25 @@ internal static class ChildProcess
         var tree = new ProcessTree([process], guard is null ? null : guard.Track)
         {
             AdoptedSince = adopts ? ProcessTable.StartOf(process) : null,
+            Helper = detector?.HelperId,
         };
         int signal = 0;
-        Task<(int, string?)> exit = Task.Run(() => Wait(process, adopts, out signal));
+        Task<(int Code, string? Fault)> exit = Task.Run(() => Wait(process, adopts, out signal));
         using var stop = CancellationTokenSource.CreateLinkedTokenSource(rules.Terminate, rules.Kill);
         await ((Task)exit).WaitAsync(stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
         // A SIGTERM for the whole process group can end a shell before this process has handled its own, while the shell's step
         // is still shutting down. So that end counts as a stop too, and so does one by Ctrl-\, which steps such as a JVM survive.
-        if (stop.IsCancellationRequested || signal is UnixProcess.Terminate or UnixProcess.Quit)
+        bool endsSteps = stop.IsCancellationRequested || signal is UnixProcess.Terminate or UnixProcess.Quit;
+
+        // A command that catches Ctrl-C or a hangup ends with a code of failure instead of the signal.
+        if (!endsSteps && await exit.ConfigureAwait(false) is { Code: not 0 }
+            && (signal != 0 || detector is { HasTerminalSignal: true }))
+        {
+            endsSteps = !await WaitForStepsAsync(tree, signal, rules, stop.Token).ConfigureAwait(false);
+        }
+
+        if (endsSteps)
         {
             bool hasGroupSignal = detector is not null && await detector.DetectAsync(rules.Kill).ConfigureAwait(false);
             await tree.EndAsync(rules.Grace, hasGroupSignal, rules.Kill).ConfigureAwait(false);
@@ -97,6 +109,28 @@ internal static class ChildProcess
 
         int error = UnixProcess.Replace(words);
         return error == NotFound ? null : Marshal.GetPInvokeErrorMessage(error);
+    }
+
+    /// <summary>
+    /// Waits for the steps that have outlived a command, and sends them nothing, because they may be cleaning up. Returns false
+    /// if a stop or a later Ctrl-C has ended the wait.
+    /// </summary>
+    /// <param name="signal">The signal that has ended the command, or 0.</param>
+    private static async Task<bool> WaitForStepsAsync(ProcessTree tree, int signal, StopRules rules, CancellationToken stop)
+    {
+        // The SIGINT that has ended the command may not have been counted yet, and "timeout" sends this process two.
+        long start = Stopwatch.GetTimestamp();
+        await tree.WaitAsync(() => Stopwatch.GetElapsedTime(start) < GroupSignalDetector.LongestLag, stop).ConfigureAwait(false);
+        int interrupts = Math.Max(rules.CountInterrupts(), signal == UnixProcess.Interrupt ? 1 : 0);
+        if (tree.Processes.Count > 0 && !stop.IsCancellationRequested)
+        {
+            string line = $"Holding the lock until the command's other processes end ({string.Join(", ", tree.Processes)}); "
+                + "Ctrl-C or SIGTERM sends them SIGTERM";
+            ProgramHost.TryConsole(() => Console.Error.WriteLine(line));
+            await tree.WaitAsync(() => rules.CountInterrupts() <= interrupts, stop).ConfigureAwait(false);
+        }
+
+        return tree.Processes.Count == 0;
     }
 
     /// <summary>Returns null, or why the command could not be started.</summary>

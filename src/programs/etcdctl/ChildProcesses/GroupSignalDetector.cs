@@ -14,8 +14,15 @@ namespace Quorate.Etcdctl.ChildProcesses;
 internal sealed class GroupSignalDetector(HelperProcess helper) : IDisposable
 {
     /// <summary>How much later the group may get the signal. "timeout" and systemd signal their own child first.</summary>
-    private static readonly TimeSpan s_longestLag = TimeSpan.FromMilliseconds(250);
+    public static readonly TimeSpan LongestLag = TimeSpan.FromMilliseconds(250);
+
     private static readonly TimeSpan s_pause = TimeSpan.FromMilliseconds(10);
+
+    public int HelperId => helper.Id;
+
+    /// <summary>Whether the group has got a signal that a terminal sends. A hangup under "nohup" does not count.</summary>
+    public bool HasTerminalSignal =>
+        ProcessTable.IsPending(helper.Id, UnixProcess.Hangup, UnixProcess.Interrupt, UnixProcess.Quit);
 
     /// <summary>
     /// Call this after the command has started, so that the command has got every signal that the helper has. Returns null unless
@@ -46,7 +53,7 @@ internal sealed class GroupSignalDetector(HelperProcess helper) : IDisposable
         using (helper)
         {
             long start = Stopwatch.GetTimestamp();
-            while (!HasSignal() && !hurry.IsCancellationRequested && Stopwatch.GetElapsedTime(start) < s_longestLag)
+            while (!HasSignal() && !hurry.IsCancellationRequested && Stopwatch.GetElapsedTime(start) < LongestLag)
             {
                 await Task.Delay(s_pause, hurry).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             }

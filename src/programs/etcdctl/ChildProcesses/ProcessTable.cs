@@ -20,9 +20,16 @@ internal sealed partial class ProcessTable
     /// <summary>When a process was started, in clock ticks since the boot; null if that is unknown.</summary>
     public static long? StartOf(int process) => Read(process)?.Start;
 
-    /// <summary>Whether a process has got a signal that it blocks. False if that is unknown.</summary>
-    public static bool IsPending(int process, int signal) => ReadFile(process, "status").Split("\nShdPnd:\t") is [_, string rest]
-        && (ulong.Parse(rest.Split('\n')[0], NumberStyles.HexNumber, CultureInfo.InvariantCulture) >> (signal - 1) & 1) != 0;
+    /// <summary>Whether a process has got one of these signals, which it blocks but does not ignore. False if unknown.</summary>
+    public static bool IsPending(int process, params int[] signals)
+    {
+        string status = ReadFile(process, "status");
+        ulong pending = Mask("ShdPnd") & ~Mask("SigIgn");
+        return signals.Any(signal => (pending >> (signal - 1) & 1) != 0);
+
+        ulong Mask(string name) => status.Split($"\n{name}:\t") is [_, string rest]
+            ? ulong.Parse(rest.Split('\n')[0], NumberStyles.HexNumber, CultureInfo.InvariantCulture) : 0;
+    }
 
     /// <summary>On Linux, makes this process the parent of its descendants whose own parent ends. It must reap them.</summary>
     public static bool TryAdoptOrphans() => OperatingSystem.IsLinux() && Control(SetChildSubreaper, 1, 0, 0, 0) == 0;

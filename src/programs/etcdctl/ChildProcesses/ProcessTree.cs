@@ -22,6 +22,20 @@ internal sealed class ProcessTree(IEnumerable<int> roots, Action<IReadOnlyList<i
     /// <summary>If this process adopts the orphans of the tree, the <see cref="ProcessTable.StartOf"/> of its root.</summary>
     public long? AdoptedSince { get; init; }
 
+    /// <summary>A child of this process that must not be taken for an adopted orphan; null for none.</summary>
+    public int? Helper { get; init; }
+
+    /// <summary>The processes that were running at the last search.</summary>
+    public IReadOnlyList<int> Processes => _processes;
+
+    /// <summary>Waits, without sending a signal, until all processes have ended or the caller stops waiting.</summary>
+    /// <param name="keepsWaiting">Is asked after each search.</param>
+    public Task WaitAsync(Func<bool> keepsWaiting, CancellationToken stop)
+    {
+        Search();
+        return WaitWhileAnyAsync(_ => keepsWaiting(), stop);
+    }
+
     /// <summary>
     /// Sends SIGTERM, and waits until the processes have ended. Those that they start to clean up are only waited for.
     /// </summary>
@@ -92,7 +106,7 @@ internal sealed class ProcessTree(IEnumerable<int> roots, Action<IReadOnlyList<i
         List<int> running = [.. _processes.Where(ProcessTable.IsRunning)];
         var table = new ProcessTable();
         HashSet<int> seen = [.. running];
-        running.AddRange(AdoptedSince is { } start ? table.OrphansSince(start).Where(seen.Add) : []);
+        running.AddRange(AdoptedSince is { } start ? table.OrphansSince(start).Where(id => id != Helper && seen.Add(id)) : []);
         for (int index = 0; index < running.Count; index++)
         {
             running.AddRange(table.ChildrenOf(running[index]).Where(seen.Add));

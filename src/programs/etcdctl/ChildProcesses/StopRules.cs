@@ -10,4 +10,11 @@ namespace Quorate.Etcdctl.ChildProcesses;
 /// <param name="Kill">
 /// Sends SIGTERM unless that was done, and SIGKILL after the grace period. Windows ends the processes at once.
 /// </param>
-internal sealed record StopRules(TimeSpan Grace, bool IsGuarded, CancellationToken Terminate, CancellationToken Kill);
+internal sealed record StopRules(TimeSpan Grace, bool IsGuarded, CancellationToken Terminate, CancellationToken Kill)
+{
+    /// <summary>
+    /// Returns how often this process has got SIGINT. One that comes while only steps of the command are left acts like
+    /// <see cref="Terminate"/>.
+    /// </summary>
+    public Func<int> CountInterrupts { get; init; } = () => 0;
+}

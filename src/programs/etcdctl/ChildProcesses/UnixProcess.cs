@@ -7,6 +7,8 @@ namespace Quorate.Etcdctl.ChildProcesses;
 /// <summary>The calls of the C library that start, signal and wait for a process.</summary>
 internal static partial class UnixProcess
 {
+    public const int Hangup = 1;
+    public const int Interrupt = 2;
     public const int Quit = 3;
     public const int Kill = 9;
     public const int Terminate = 15;

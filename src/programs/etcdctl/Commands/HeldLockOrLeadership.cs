@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Client;
 using Quorate.Client.Leasing;
+using Quorate.CommandLine;
 using Quorate.Protocol;
 
 namespace Quorate.Etcdctl.Commands;
@@ -53,8 +54,10 @@ internal sealed class HeldLockOrLeadership : IAsyncDisposable
     /// <summary>Waits for the lock. It gives up once no member has renewed the lease for its whole time to live.</summary>
     /// <param name="ttl">The time to live of the lease in seconds; 0 or less for the default.</param>
     /// <param name="renewal">Decides when <see cref="Lost"/> gives up on a lease that cannot be renewed.</param>
+    /// <param name="wait">Ends the wait for other holders, after one last look at the queue.</param>
+    /// <exception cref="CommandException">The lock is still held when <paramref name="wait"/> is cancelled.</exception>
     public static async Task<HeldLockOrLeadership> AcquireAsync(EtcdClient client, byte[] name, EtcdBytes value, long ttl,
-        RenewalOptions renewal, CancellationToken cancellation)
+        RenewalOptions renewal, CancellationToken cancellation, CancellationToken wait = default)
     {
         // The grant is marked as a read, so that the client may repeat it at another member. At worst that leaves a second lease,
         // which has no keys and expires.
@@ -78,11 +81,18 @@ internal sealed class HeldLockOrLeadership : IAsyncDisposable
             // The cancellation token ends only the wait for this task. Cancelling the acquisition itself would take time, because
             // it would first leave the queue. The waiter's key is removed anyway when the lease ends.
             Task<LockQueueEntry?> acquiring = LockQueueEntry.AcquireAsync(session, ownsSession: true,
-                new LockQueue("") { CountsAllKeys = true }, value, CancellationToken.None, CancellationToken.None)
-                .WaitAsync(cancellation);
+                new LockQueue("") { CountsAllKeys = true }, value, wait, CancellationToken.None).WaitAsync(cancellation);
             await held.WaitWhileRenewedAsync(acquiring).ConfigureAwait(false);
-            LockQueueEntry entry = acquiring.IsCompleted ? (await acquiring.ConfigureAwait(false))!
-                : throw EtcdErrors.SessionExpired;
+            if (!acquiring.IsCompleted)
+            {
+                throw EtcdErrors.SessionExpired;
+            }
+
+            if (await acquiring.ConfigureAwait(false) is not { } entry)
+            {
+                throw new CommandException(ExitCodes.LockHeld, $"the lock {GoText.Quote(GoText.FromBytes(name))} is still held");
+            }
+
             (held.Key, held.Revision, held.Lost) = (session.Client.FullKey(entry.Key).Wire, entry.AcquiredAt, entry.Ended);
             return held;
         }

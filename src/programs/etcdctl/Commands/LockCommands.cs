@@ -5,6 +5,7 @@ using Quorate.Client.Leasing;
 using Quorate.CommandLine;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Etcdctl.ChildProcesses;
+using Quorate.Etcdctl.Output;
 using Quorate.Etcdctl.Terminal;
 using Quorate.Protocol;
 
@@ -19,6 +20,10 @@ internal static class LockCommands
     private static readonly Flag<bool> s_killOnLoss = Flag.Boolean("kill-on-loss",
         "End the command if the lock is lost or about to expire, and on Linux if etcdctl is killed: SIGTERM, then SIGKILL after "
         + "a tenth of the TTL (at most 10s). An outage shorter than half the TTL ends no command", initial: true);
+    private static readonly Flag<TimeSpan> s_wait = Flag.Duration("wait", "",
+        $"Give up if the lock is still held after this time, and exit with {ExitCodes.LockHeld} without running the command; 0 "
+        + $"tries once. If the cluster has not answered after a further --command-timeout, exit with {ExitCodes.BadConnection}. "
+        + "By default, there is no limit");
     private static readonly Flag<bool> s_listen = Flag.Boolean("listen",
         "Do not campaign; print each new leader of the election", 'l');
 
@@ -35,9 +40,9 @@ internal static class LockCommands
     [
         new("lock", "<lockname> [exec-command arg1 arg2 ...]",
             "Acquires a named lock, and holds it while a command runs or until etcdctl is stopped. SIGTERM is passed to the "
-            + "command and its descendants, and the lock is held until they have ended",
+            + "command and its descendants. Whatever signal ends the command, the lock is held until they have ended too",
             "etcdctl lock build -- make all",
-            flags => flags.Add(s_ttl, s_killOnLoss), LockAsync),
+            flags => flags.Add(s_ttl, s_killOnLoss, s_wait), LockAsync),
         new("elect", "<election-name> [proposal]", "Campaigns in a leader election, or observes the election",
             "etcdctl elect primary $(hostname)",
             flags => flags.Add(s_listen),
@@ -51,15 +56,18 @@ internal static class LockCommands
             throw CommandException.BadArguments("lock takes a lock name argument and an optional command to execute");
         }
 
+        if (context.Flags.Get(s_wait) < TimeSpan.Zero)
+        {
+            throw CommandException.BadArguments($"--{s_wait.Name} must not be negative");
+        }
+
         using var signals = new SignalCancellation { SwallowsAll = true };
         EtcdClient client = await context.ConnectAsync().ConfigureAwait(false);
 
         // The end of the process closes the connection. Disposing the client would first cancel its open streams, and .NET
         // formats a stack trace for each, which costs a fifth of this command's processor time.
         await using EtcdClient? disposed = ProcessWatchdog.OwnsProcess ? null : client;
-        await using HeldLockOrLeadership held =
-            await HeldLockOrLeadership.AcquireAsync(client, GoText.ToBytes(context.Arguments[0]), "",
-            context.Flags.Get(s_ttl), RenewalOf(context), signals.Token).ConfigureAwait(false);
+        await using HeldLockOrLeadership held = await AcquireLockAsync(context, client, signals.Token).ConfigureAwait(false);
         if (context.Arguments.Count > 1)
         {
             return await RunLockedAsync(context, held, signals).ConfigureAwait(false);
@@ -75,6 +83,38 @@ internal static class LockCommands
         await HoldAsync(held, signals, "session expired").ConfigureAwait(false);
         await ReleaseAsync(held, signals).ConfigureAwait(false);
         return ExitCodes.Success;
+    }
+
+    /// <summary>Waits for the lock. With --wait, a lock that stays held and a cluster that fails have their own codes.</summary>
+    private static async Task<HeldLockOrLeadership> AcquireLockAsync(CtlContext context, EtcdClient client,
+        CancellationToken signalled)
+    {
+        bool isLimited = context.Flags.IsSet(s_wait);
+        using var wait = new CancellationTokenSource();
+        using var limit = CancellationTokenSource.CreateLinkedTokenSource(signalled);
+        if (isLimited)
+        {
+            wait.CancelAfter(context.Flags.Get(s_wait));
+            if (context.CommandTimeout > TimeSpan.Zero)
+            {
+                limit.CancelAfter(context.Flags.Get(s_wait) + context.CommandTimeout);
+            }
+        }
+
+        try
+        {
+            return await HeldLockOrLeadership.AcquireAsync(client, GoText.ToBytes(context.Arguments[0]), "",
+                context.Flags.Get(s_ttl), RenewalOf(context), limit.Token, wait.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (isLimited && !signalled.IsCancellationRequested)
+        {
+            EtcdException late = EtcdErrors.ContextDeadlineExceeded;
+            throw new CommandException(ExitCodes.BadConnection, ErrorText.Of(late), late);
+        }
+        catch (EtcdException error) when (isLimited && (error.IsTransient || error.Kind == EtcdErrorKind.SessionExpired))
+        {
+            throw new CommandException(ExitCodes.BadConnection, ErrorText.Of(error), error);
+        }
     }
 
     private static async Task<int> ElectAsync(CtlContext context)
@@ -185,7 +225,10 @@ internal static class LockCommands
         // on, because a terminal sends it to the child too.
         bool kills = context.Flags.Get(s_killOnLoss);
         TimeSpan grace = held.Ttl / 10 < s_longestGrace ? held.Ttl / 10 : s_longestGrace;
-        Task<int> command = ExecuteAsync(context, held, new StopRules(grace, IsGuarded: kills, signals.Terminated, stop.Token));
+        Task<int> command = ExecuteAsync(context, held, new StopRules(grace, IsGuarded: kills, signals.Terminated, stop.Token)
+        {
+            CountInterrupts = () => signals.Interrupts,
+        });
         await WatchLeaseAsync(command, held).ConfigureAwait(false);
 
         // If the lock is not known to be lost, the child has ended. Releasing the lock then also finds a loss that no watch or

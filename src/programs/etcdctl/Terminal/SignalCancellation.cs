@@ -12,6 +12,7 @@ internal sealed class SignalCancellation : IDisposable
     private readonly CancellationTokenSource _received = new();
     private readonly CancellationTokenSource _terminated = new();
     private readonly StopSignals _signals;
+    private int _interrupts;
 
     public SignalCancellation() => _signals = new StopSignals(Handle);
 
@@ -19,6 +20,9 @@ internal sealed class SignalCancellation : IDisposable
 
     /// <summary>Like <see cref="Token"/>, but only for SIGTERM.</summary>
     public CancellationToken Terminated => _terminated.Token;
+
+    /// <summary>How often SIGINT has arrived.</summary>
+    public int Interrupts => Volatile.Read(ref _interrupts);
 
     /// <summary>
     /// Whether later signals leave the process running too. "lock" needs that, or its child process could outlive the lock.
@@ -38,6 +42,10 @@ internal sealed class SignalCancellation : IDisposable
         if (signal.Signal == PosixSignal.SIGTERM)
         {
             _ = _terminated.CancelAsync();
+        }
+        else
+        {
+            Interlocked.Increment(ref _interrupts);
         }
 
         _received.Cancel();

@@ -28,6 +28,12 @@ await-helpers
 trap '$CLEAN_UP_WITH sleep 0.6 && note cleaned up $(lock-state)' EXIT
 trap 'exit 3' QUIT
 "$@" holding && note finished''',
+    # It outlives each signal but SIGTERM, like a step that shuts down slowly.
+    'slow-step': '''#!/bin/bash
+trap '' INT HUP QUIT USR1
+trap 'note got SIGTERM $(lock-state); exit' TERM
+await-helpers
+holding 2> /dev/null && note finished $(lock-state)''',
     'stubborn': "#!/bin/sh\ntrap '' TERM; await-helpers; holding; note finished",
 }
 

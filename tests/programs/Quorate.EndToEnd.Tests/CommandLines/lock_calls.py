@@ -6,6 +6,7 @@ difference. So each row with a result of its own for Go needs a sentence in docs
 Usage: lock_calls.py quorate|go ETCDCTL ENDPOINT [PART OF A ROW'S NAME]
 """
 import os
+import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from signal import SIGALRM, SIGHUP, SIGINT, SIGKILL, SIGQUIT, SIGTERM, SIGUSR1
@@ -53,8 +54,48 @@ def outlived(line, number, group=False):
         (os.killpg if group else os.kill)(caller.process.pid, number)
         caller.process.wait(PATIENCE)
         if caller.is_go:
-            return 'the job runs on' if caller.states() else 'nothing runs'
+            return RUNS_ON if caller.states() else 'nothing runs'
         return caller.result()
+    return call
+
+
+def step_remains(number, then, script='slow-step & wait', target=os.killpg):
+    """Ends a script by a signal that its step outlives. Once etcdctl waits for that step, or has exited, it does `then`."""
+    def call(caller):
+        caller.start_job(f'etcdctl lock --ttl=600 $L -- bash -c "{script}"')
+        target(caller.process.pid, number)
+        until(lambda: WAITS in caller.read('output') or caller.process.poll() is not None, 'etcdctl waited or exited')
+        if caller.process.poll() is not None:
+            return RUNS_ON
+        then(caller)
+        return caller.result()
+    return call
+
+
+def signal_command(etcdctl, number):
+    with open(f'/proc/{etcdctl}/cwd/command') as file:
+        os.kill(int(file.read()), number)
+
+
+def background_after(prefix, number, code):
+    """Lets a script leave a process behind, and exit by itself after a signal that it ignores."""
+    def call(caller):
+        caller.start_job(f"""{prefix} etcdctl lock $L -- sh -c "trap '' INT; await-helpers; sleep 600 & holding; exit {code}" """)
+        os.killpg(caller.process.pid, number)
+        caller.let_finish()
+        return f'exit {caller.process.wait(PATIENCE)}'
+    return call
+
+
+def second_waiter(flags):
+    def call(caller):
+        caller.start_job('etcdctl lock $L holding')
+        line = f'etcdctl lock {flags} --command-timeout=1m $L note ran &> /dev/null; echo $?'
+        code = subprocess.run(['bash', '-c', line], cwd=caller.folder, env=caller.variables, capture_output=True, text=True,
+                              timeout=PATIENCE).stdout.strip()
+        keys = len(caller.keys())
+        caller.let_finish()
+        return f'code {code}, {keys} key, {caller.result()}'
     return call
 
 
@@ -128,6 +169,8 @@ def password(caller):
 
 CTRL_Z = ('\x1a', 'prompt> ')
 CLEAN = 'cleaned up locked'
+WAITS = 'Holding the lock until'
+RUNS_ON = 'the job runs on'
 LIMIT = 'ulimit -Sn 1024; ulimit -Hn 4096;'
 BYTES = r"export V=$'a\xff\xc3=b';"
 SIGNALS = "grep -E '^Sig(Blk|Ign)' /proc/self/status | while read -r _ bits; do echo $((0x$bits & 0x7fffffff)); done"
@@ -165,11 +208,13 @@ TABLE = [
     Row('timeout, and a clean-up in another group',
         signalled("env 'CLEAN_UP_WITH=timeout 1h' timeout 1h etcdctl lock $L job", SIGALRM), f'{CLEAN}, exit 124'),
     Row('timeout, and a step in another group', outlived('timeout 1h etcdctl lock $L job timeout 1h', SIGALRM),
-        f'{CLEAN}, exit 124', go='the job runs on'),
+        f'{CLEAN}, exit 124', go=RUNS_ON),
     Row('timeout, and a trap that waits for an older step in another group',
         signalled("""timeout 1h etcdctl lock $L -- sh -c "trap 'exit 1' TERM; await-helpers; """
                   """timeout 1h sh -c 'sleep 2.2; holding && note finished'" """, SIGALRM, survives_go=True),
         'exit 124', go='finished, exit 124'),
+    Row('timeout of runuser', signalled('timeout 1h etcdctl lock $L -- runuser -u root -- ./holding', SIGALRM), 'exit 124'),
+    Row('timeout of su with exec', signalled('timeout 1h etcdctl lock $L -- su root -c "exec ./holding"', SIGALRM), 'exit 124'),
     Row('SIGTERM to the group', signalled('etcdctl lock $L job', SIGTERM, group=True), f'{CLEAN}, exit 255'),
     Row('SIGTERM to the group, without --kill-on-loss',
         lambda caller: signalled(f'etcdctl lock {"" if caller.is_go else "--kill-on-loss=false"} $L job', SIGTERM,
@@ -182,20 +227,50 @@ TABLE = [
         f'{CLEAN}, exit 3', go=f'{CLEAN}, exit 2'),
     Row('SIGQUIT to the group, and a step that survives it',
         outlived("etcdctl lock --ttl=600 $L -- sh -c 'env --ignore-signal=QUIT job; :'", SIGQUIT, group=True),
-        f'{CLEAN}, exit 255', go='the job runs on'),
+        f'{CLEAN}, exit 255', go=RUNS_ON),
     Row('SIGTERM to etcdctl alone', signalled('etcdctl lock $L job', SIGTERM, survives_go=True),
         f'{CLEAN}, exit 255', go=f'finished, {CLEAN}, exit 0'),
     Row('SIGINT to etcdctl alone', signalled('etcdctl lock $L job', SIGINT, survives=True), f'finished, {CLEAN}, exit 0'),
     Row('nohup', signalled('nohup etcdctl lock $L job', SIGHUP, group=True, survives=True), f'finished, {CLEAN}, exit 0'),
+    Row('SIGINT to the group, and a step that outlives it', step_remains(SIGINT, Caller.let_finish),
+        'finished locked, exit 255', go=RUNS_ON),
+    Row('SIGHUP to the group, and a step that outlives it', step_remains(SIGHUP, Caller.let_finish),
+        'finished locked, exit 255', go=RUNS_ON),
+    Row('SIGUSR1 to the group, and a step that outlives it', step_remains(SIGUSR1, Caller.let_finish),
+        'finished locked, exit 255', go=RUNS_ON),
+    Row('SIGKILL to the command, and a step that outlives it',
+        step_remains(SIGKILL, Caller.let_finish, r'echo \$\$ > command; slow-step & wait', signal_command),
+        'finished locked, exit 255', go=RUNS_ON),
+    Row('a trap that exits after SIGINT, and a step that outlives it',
+        step_remains(SIGINT, Caller.let_finish, "trap 'exit 130' INT; slow-step & wait"),
+        'finished locked, exit 130', go=RUNS_ON),
+    Row('a second SIGINT while a step outlives the command',
+        step_remains(SIGINT, lambda caller: os.killpg(caller.process.pid, SIGINT)), 'got SIGTERM locked, exit 255', go=RUNS_ON),
+    Row('SIGINT after a hangup, while a step outlives the command',
+        step_remains(SIGHUP, lambda caller: os.killpg(caller.process.pid, SIGINT)), 'got SIGTERM locked, exit 255', go=RUNS_ON),
+    Row('SIGTERM to etcdctl while a step outlives the command',
+        step_remains(SIGINT, lambda caller: caller.process.terminate()), 'got SIGTERM locked, exit 255', go=RUNS_ON),
+    Row('SIGTERM to the group while a step outlives the command',
+        step_remains(SIGHUP, lambda caller: os.killpg(caller.process.pid, SIGTERM)), 'got SIGTERM locked, exit 255', go=RUNS_ON),
+    Row('a success after SIGINT, with a process in the background', background_after('', SIGINT, 0), 'exit 0'),
+    Row('a failure after a hangup under nohup, with a process in the background', background_after('nohup', SIGHUP, 7), 'exit 7'),
     Row('a daemon', daemon, 'finished, exit 255'),
+
+    Row('--wait 0 for a free lock',
+        typed('etcdctl lock --wait 0 --command-timeout=1m $L note ran &> /dev/null; echo $?; cat log'), '0\nran', go='1'),
+    Row('--wait 0 for a held lock', second_waiter('--wait 0'), 'code 75, 1 key, exit 0', go='code 1, 1 key, exit 0'),
+    Row('--wait 1s for a held lock', second_waiter('--wait 1s'), 'code 75, 1 key, exit 0', go='code 1, 1 key, exit 0'),
 
     Row('a lost lock', lost_lock, 'exit 255', go='finished, exit 0'),
     Row("a lost lock of another user's command", lost_lock_of_another_user, 'exit 1', go='exit 0'),
-    Row('SIGKILL to etcdctl', outlived('etcdctl lock $L stubborn', SIGKILL), 'exit -9', go='the job runs on'),
+    Row('SIGKILL to etcdctl', outlived('etcdctl lock $L stubborn', SIGKILL), 'exit -9', go=RUNS_ON),
     Row('SIGKILL to the group, and a command in another group',
-        outlived('etcdctl lock $L timeout 1h stubborn', SIGKILL, group=True), 'exit -9', go='the job runs on'),
+        outlived('etcdctl lock $L timeout 1h stubborn', SIGKILL, group=True), 'exit -9', go=RUNS_ON),
 
     Row('Ctrl-C', in_terminal('etcdctl lock $L job', ('\x03', 'prompt> ')), f'{CLEAN}, exit 255'),
+    Row('Ctrl-C twice', lambda caller: in_terminal("etcdctl lock $L -- sh -c 'slow-step & wait'", *(
+        [('\x03', 'prompt> '), Caller.let_finish] if caller.is_go else [('\x03', WAITS), ('\x03', 'prompt> ')]))(caller),
+        'got SIGTERM locked, exit 255', go='finished unlocked, exit 255'),
     Row('kill %1', in_terminal('etcdctl lock $L job & echo', ('kill %1; wait $!\n',)), f'{CLEAN}, exit 255'),
     Row('Ctrl-Z, then bg', in_terminal('etcdctl lock --ttl=600 $L job', CTRL_Z, ('bg\n', 'prompt> '), Caller.let_finish,
                                        ('wait %1\n', 'prompt> ')), f'finished, {CLEAN}, exit 0'),
