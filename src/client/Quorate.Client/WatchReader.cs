@@ -39,8 +39,11 @@ internal sealed class WatchReader : IDisposable
     private AsyncDuplexStreamingCall<WatchRequest, WatchResponse>? _stream;
     private WatchSubscription? _subscription;
     private IdleWatchProgress? _progress;
+    private SilentStreamCheck? _silence;
     private WatchEndpointAndToken? _route;
     private long _next;
+    private long _lastEvent;
+    private int _silentStreams;
     private int _failures;
     private int _refusals;
     private int _tokens;
@@ -100,6 +103,12 @@ internal sealed class WatchReader : IDisposable
 
     /// <summary>The watches whose progress requests may stand in for this one's; null for none.</summary>
     public ProgressGroup? ProgressGroup { get; init; }
+
+    /// <summary>
+    /// Whether a watch without a <see cref="Purpose"/> leaves a member that does not answer its requests. The caller must keep
+    /// reading, because a stream that is not read looks silent.
+    /// </summary>
+    public bool LeavesSilentMember { get; init; }
 
     public StreamGroup Group { get; set; } = StreamGroup.Settled;
 
@@ -206,6 +215,12 @@ internal sealed class WatchReader : IDisposable
                 cause = error;
             }
 
+            if (_silence is { HasGivenUp: true })
+            {
+                cause = new TimeoutException("the member does not respond");
+                _silentStreams++;
+            }
+
             _cancellation.ThrowIfCancellationRequested();
             await RecoverAsync(cause).ConfigureAwait(false);
         }
@@ -222,27 +237,54 @@ internal sealed class WatchReader : IDisposable
         return SendProgressRequestAsync(wantsList: false);
     }
 
+    /// <summary>
+    /// Returns the revision up to which the watch is known to have no further event, also from the progress reports that the
+    /// caller does not get. Returns 0 if an event is still on its way to the caller. Any thread may call it.
+    /// </summary>
+    /// <param name="handled">The revision up to which the caller has handled the events.</param>
+    public long QuietUntil(long handled)
+    {
+        // Advance writes _lastEvent before _next, on which a list relies too. So this order sees each event that is covered.
+        long reached = Math.Max(_progress?.Reached?.Revision ?? 0, Volatile.Read(ref _next) - 1);
+        return Volatile.Read(ref _lastEvent) <= handled ? reached : 0;
+    }
+
     public void Dispose()
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) == 0)
         {
             _progress?.Dispose();
+            _silence?.Dispose();
             _stream?.Dispose();
             ClientTelemetry.Watches.Add(-1);
         }
     }
 
-    private async Task SendProgressRequestAsync(bool wantsList)
+    private Task SendProgressRequestAsync(bool wantsList)
+    {
+        WatchProgressRequest request = wantsList && _route is { } route
+            ? QuietWatches.CreateRequest(route.Connection.LocalPorts)
+            : new WatchProgressRequest();
+        _silence?.ExpectResponse(mayEnd: _progress is { IsSupported: true });
+        return SendAsync(new WatchRequest { ProgressRequest = request });
+    }
+
+    private void SendProbe()
+    {
+        if (_progress is { IsSupported: true })
+        {
+            _ = SendAsync(new WatchRequest { CreateRequest = SilentStreamCheck.ProbeFor(_wanted) });
+        }
+    }
+
+    private async Task SendAsync(WatchRequest request)
     {
         await _writing.WaitAsync(CancellationToken.None).ConfigureAwait(false);
         try
         {
             if (_stream is { } stream)
             {
-                WatchProgressRequest request = wantsList && _route is { } route
-                    ? QuietWatches.CreateRequest(route.Connection.LocalPorts)
-                    : new WatchProgressRequest();
-                await stream.SendAsync(new WatchRequest { ProgressRequest = request }, _cancellation).ConfigureAwait(false);
+                await stream.SendAsync(request, _cancellation).ConfigureAwait(false);
             }
         }
         catch (Exception error) when (error is RpcException or OperationCanceledException)
@@ -298,8 +340,20 @@ internal sealed class WatchReader : IDisposable
         CallInvoker calls = _subscription is null ? route.Connection.Streams : route.Connection.Through(_subscription);
 
         // The headers are copied, because interceptors may add to them.
-        AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream =
+        AsyncDuplexStreamingCall<WatchRequest, WatchResponse> Open() =>
             new Watch.WatchClient(_client.WithNamespace(calls)).Watch(route.Options.WithHeaders([.. route.Options.Headers!]));
+        AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = null!;
+        if (LeavesSilentMember)
+        {
+            _silence = new(route.Endpoint, _client.Options.TimeProvider, _silentStreams, SendProbe, end: () => stream.Dispose());
+            stream = ResponseActivityMonitor.Observe(Open, _silence.Heard);
+            _silence.ExpectResponse(mayEnd: true);
+        }
+        else
+        {
+            stream = Open();
+        }
+
         try
         {
             await stream.SendAsync(new WatchRequest { CreateRequest = request }, _cancellation).ConfigureAwait(false);
@@ -361,7 +415,14 @@ internal sealed class WatchReader : IDisposable
     /// <summary>Updates the resume position from a response. Returns what to pass to the caller; null to keep reading.</summary>
     private async ValueTask<WatchResponse?> HandleAsync(WatchResponse response)
     {
-        if (_progress?.TryTake(response) == true)
+        _silence?.Heard();
+        bool answersProbe = _progress is { IsSupported: true } && response is { Created: true, Canceled: true };
+        if (answersProbe || !response.Created)
+        {
+            _silentStreams = 0;
+        }
+
+        if (answersProbe || _progress?.TryTake(response) == true)
         {
             return null;
         }
@@ -415,9 +476,17 @@ internal sealed class WatchReader : IDisposable
 
     private void Advance(WatchResponse response)
     {
-        // A response without events never moves _next back: after a resumption, it can come from a member that is behind.
-        _next = response.Events.Count > 0 ? response.Events[^1].Kv.ModRevision + 1
-            : Math.Max(_next, response.Header.Revision + 1);
+        if (response.Events is [.., var last])
+        {
+            Volatile.Write(ref _lastEvent, last.Kv.ModRevision);
+            Volatile.Write(ref _next, last.Kv.ModRevision + 1);
+        }
+        else
+        {
+            // A response without events never moves _next back: after a resumption, it can come from a member that is behind.
+            _next = Math.Max(_next, response.Header.Revision + 1);
+        }
+
         Continuity?.Record(response);
     }
 
@@ -605,6 +674,8 @@ internal sealed class WatchReader : IDisposable
         }
 
         _progress?.ForgetStream();
+        _silence?.Dispose();
+        _silence = null;
 
         // After a failure, the watch tries without fragments, because building them may be what has silenced the member.
         _needsFragments = _subscription is { IsDisplaced: true, NeedsFragments: true };

@@ -30,8 +30,12 @@ public sealed class SharedWatchTests : IAsyncLifetime
     private readonly ScriptedMember _member = new();
     private readonly VersionedMember _status = new();
     private readonly ScriptedCall _call = new();
+    private readonly WatchResponseRecorder _upstream = new();
     private readonly Account _account = new Accounts(1 << 30).Create();
     private readonly FakeTimeProvider _time = new();
+
+    /// <summary>The clock of the proxy's client for the member, by which shared watches request progress.</summary>
+    private readonly FakeTimeProvider _clientTime = new();
     private CatchUpSlots _slots = null!;
     private FakeServer _server = null!;
     private EtcdClient _client = null!;
@@ -41,7 +45,12 @@ public sealed class SharedWatchTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _server = await FakeServer.StartAsync(_member, _status, new LeaderHealth(() => _member.HasLeader));
-        _client = Patient.Client(_server.Endpoint);
+        _client = new EtcdClient(Patient.Options with
+        {
+            Endpoints = [_server.Endpoint],
+            TimeProvider = _clientTime,
+            Interceptors = [_upstream],
+        });
         _slots = new CatchUpSlots(Slots, _time);
         var shared = new SharedWatches(new ProxyMetrics()) { Slots = _slots, Time = _time };
         _stream = new ClientWatchStream(_client, shared, [], "", _account);
@@ -362,6 +371,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
 
         _member.HasLeader = true;
 
+        await PassTimeAsync(TimeSpan.FromMilliseconds(10), until: () => _member.Streams.Reader.Count > 0);
         MemberStream resumed = await AcceptAsync(startRevision: 3);
         Assert.True(resumed.RequiresLeader);
         await resumed.Responses.WriteAsync(Change(3));
@@ -401,6 +411,104 @@ public sealed class SharedWatchTests : IAsyncLifetime
         }
     }
 
+    /// <summary>The connection stays healthy, as behind a load balancer.</summary>
+    [Fact]
+    public async Task An_idle_watch_leaves_a_member_that_answers_no_request()
+    {
+        MemberStream silent = await JoinAsync(id: 1, echoesId: true);
+        int opened = _upstream.Streams;
+
+        await PassTimeAsync(SilentStreamCheck.Step, until: () => _upstream.Streams > opened);
+        await silent.Closed.WaitAsync(_ending.Token);
+
+        MemberStream resumed = await AcceptAsync(startRevision: 3);
+        await resumed.Responses.WriteAsync(Change(3));
+        await ExpectChangeAsync(3);
+    }
+
+    [Fact]
+    public async Task The_refusal_of_a_probe_does_not_end_the_watch()
+    {
+        MemberStream shared = await JoinAsync(id: 1, echoesId: true);
+
+        await shared.Responses.WriteAsync(Refusal("mvcc: watcher range is empty"));
+        await shared.Responses.WriteAsync(Change(3));
+
+        await ExpectChangeAsync(3);
+    }
+
+    /// <summary>Watcher 2 has had its last event at the revision that the proxy knows, and watcher 3 takes no notices.</summary>
+    [Fact]
+    public async Task Before_a_stream_ends_for_its_token_each_watcher_gets_the_progress_that_is_new_to_it()
+    {
+        MemberStream[] shared =
+        [
+            await JoinAsync(id: 1, "idle", notifies: true, echoesId: true),
+            await JoinAsync(id: 2, "changed", notifies: true, echoesId: true),
+            await JoinAsync(id: 3, "without notices", echoesId: true),
+        ];
+        await shared[1].Responses.WriteAsync(Change(7));
+        await ExpectChangeAsync(7);
+        await ReportAsync(7, shared);
+
+        _stream.EndForOldToken();
+
+        Assert.Equal(new WatchResponse(Progress(7)) { WatchId = 1 }, await NextAsync());
+        Assert.Same(_running, await Task.WhenAny(_running, NextAsync().AsTask()));
+        Assert.Equal(StatusCode.Unavailable, (await Assert.ThrowsAsync<RpcException>(() => _running)).StatusCode);
+    }
+
+    [Fact]
+    public async Task A_client_that_does_not_read_delays_the_end_of_its_stream_only_briefly()
+    {
+        await ReportAsync(7, await JoinAsync(id: 1, notifies: true, echoesId: true));
+
+        _stream.EndForOldToken();
+
+        await Eventually.HoldsAsync(() =>
+        {
+            _time.Advance(ClientWatchStream.NoticeTime);
+            return _running.IsCompleted;
+        });
+    }
+
+    [Fact]
+    public async Task A_watcher_whose_shared_watch_has_ended_continues_after_the_progress_of_that_watch()
+    {
+        MemberStream shared = await JoinAsync(id: 1, echoesId: true);
+        await ReportAsync(7, shared);
+
+        await shared.Responses.WriteAsync(new WatchResponse { Header = new(), Canceled = true, CancelReason = "ended" });
+
+        await AcceptAsync(startRevision: 8);
+    }
+
+    private static WatchResponse Refusal(string reason) =>
+        new() { Header = new(), WatchId = NoId, Created = true, Canceled = true, CancelReason = reason };
+
+    /// <summary>
+    /// Lets the shared watches request progress by themselves, and answers each twice, because a report counts only after the
+    /// next one.
+    /// </summary>
+    private async Task ReportAsync(long revision, params MemberStream[] streams)
+    {
+        _clientTime.Advance(SilentStreamCheck.Step);
+        foreach (MemberStream stream in streams)
+        {
+            Assert.True(await stream.Requests.MoveNext(_ending.Token));
+            await stream.Responses.WriteAsync(Progress(revision));
+            await stream.Responses.WriteAsync(Progress(revision));
+        }
+
+        await Eventually.HoldsAsync(() => _upstream.Handled.Count(each => each.WatchId == NoId) == 2 * streams.Length);
+    }
+
+    private Task PassTimeAsync(TimeSpan step, Func<bool> until) => Eventually.HoldsAsync(() =>
+    {
+        _clientTime.Advance(step);
+        return until();
+    });
+
     private static WatchResponse Progress(long revision) => new() { Header = new() { Revision = revision }, WatchId = NoId };
 
     private static WatchResponse Change(long revision, int size = 0) => new()
@@ -430,11 +538,13 @@ public sealed class SharedWatchTests : IAsyncLifetime
     /// <summary>
     /// Waits until the proxy opens its next watch on the member, and sends the Created response with revision 1.
     /// </summary>
-    private async Task<MemberStream> AcceptAsync(long startRevision)
+    /// <param name="echoesId">Whether the response has the id of the request, so that the proxy requests progress.</param>
+    private async Task<MemberStream> AcceptAsync(long startRevision, bool echoesId = false)
     {
         MemberStream stream = await _member.Streams.Reader.ReadAsync(_ending.Token);
         Assert.Equal(startRevision, stream.Requests.Current.CreateRequest.StartRevision);
-        await stream.Responses.WriteAsync(new WatchResponse { Header = new() { Revision = 1 }, Created = true });
+        long id = echoesId ? stream.Requests.Current.CreateRequest.WatchId : 0;
+        await stream.Responses.WriteAsync(new WatchResponse { Header = new() { Revision = 1 }, WatchId = id, Created = true });
         return stream;
     }
 
@@ -442,12 +552,12 @@ public sealed class SharedWatchTests : IAsyncLifetime
     /// Creates a watcher and waits until it has received revision 2 from a shared watch. Returns the member's side of the shared
     /// watch's stream.
     /// </summary>
-    private async Task<MemberStream> JoinAsync(long id, string key = "", bool notifies = false)
+    private async Task<MemberStream> JoinAsync(long id, string key = "", bool notifies = false, bool echoesId = false)
     {
         Send(new() { CreateRequest = new() { WatchId = id, Key = ByteString.CopyFromUtf8(key), ProgressNotify = notifies } });
         await AcceptAsync(startRevision: 0);
         Assert.True(await NextAsync() is { Created: true, Canceled: false });
-        MemberStream shared = await AcceptAsync(startRevision: 2);
+        MemberStream shared = await AcceptAsync(startRevision: 2, echoesId);
         await shared.Responses.WriteAsync(Change(2));
         await ExpectChangeAsync(2);
         return shared;

@@ -41,6 +41,9 @@ internal sealed class IdleWatchProgress : IDisposable
     /// <summary>The watch's id at members. In a group, it is unique instead of <see cref="WatchId"/>.</summary>
     public long Id { get; }
 
+    /// <summary>Whether the server has confirmed the watch with its id, and so answers progress requests.</summary>
+    public bool IsSupported => _isSupported;
+
     /// <summary>The header of the latest report or list after which the watch can resume; null if there is none.</summary>
     public ResponseHeader? Reached => Later(_reported, _listed);
 

@@ -1,5 +1,4 @@
 using System.Threading.Channels;
-using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Client.Connections;
 using Quorate.Protocol;
@@ -331,13 +330,8 @@ internal sealed class SharedWatchStream
 
         if (attempt == 1 && Silence >= s_step && !_creations.IsWaiting && _confirmed.Values.FirstOrDefault() is { } any)
         {
-            // The first request got no report. That does not prove that the member hangs, so send a probe that a live member
-            // always answers: a watch on an empty range, which it refuses whatever the token, in a response that carries its
-            // revision. The probe uses the key of a real watch, because a key that the user may not read would be audited as a
-            // denial. It avoids the key 0, which as the end of a range means all keys. Its start revision is negative, because
-            // recent etcd refuses that before it looks at the token, and so logs nothing if the token has expired.
-            ByteString key = any.Request.Key.Span is [] or [0] ? ByteString.CopyFrom(1) : any.Request.Key;
-            _creations.Add(new ServerSideWatch(this, owner: null, new() { Key = key, RangeEnd = key, StartRevision = -1 }));
+            // The first request got no report. That does not prove that the member hangs, so send a probe.
+            _creations.Add(new ServerSideWatch(this, owner: null, SilentStreamCheck.ProbeFor(any.Request)));
         }
 
         IsOverdue |= attempt > 0;

@@ -49,6 +49,7 @@ internal sealed class ProxyServer : IAsyncDisposable
     private readonly int _maxRequestBytes;
     private readonly Http2Server _http2;
     private Task _registering = Task.CompletedTask;
+    private WatchProxy _watches = null!;
 
     private ProxyServer(GrpcProxyOptions options, UpstreamSettings members, ListenerSettings clients, EtcdLog log)
     {
@@ -128,6 +129,7 @@ internal sealed class ProxyServer : IAsyncDisposable
     {
         await _closing.CancelAsync().ConfigureAwait(false);
         await _registering.ConfigureAwait(false);
+        await _watches.EndStreamsAsync().ConfigureAwait(false);
         foreach (WebApplication application in _applications)
         {
             // The cancelled token makes the stop not wait for open calls, because watches never end by themselves.
@@ -151,7 +153,8 @@ internal sealed class ProxyServer : IAsyncDisposable
         var leader = new RequireLeaderEnforcer(_client, Supervisor);
         var methods = new GrpcMethodTable(method => new ProxyCallObserver(method, _maxRequestBytes, log));
         KV.BindService(methods, new KvProxy(upstream, cache));
-        Watch.BindService(methods, new WatchProxy(upstream, new SharedWatches(_metrics), leader));
+        _watches = new WatchProxy(upstream, new SharedWatches(_metrics), leader);
+        Watch.BindService(methods, _watches);
         Lease.BindService(methods, new LeaseProxy(upstream, _renewing, cache, leader, Supervisor));
         Cluster.BindService(methods, new ClusterProxy(upstream, _registration));
         Health.BindService(methods, new HealthProxy());

@@ -31,6 +31,9 @@ internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared,
     /// </summary>
     private const int MaxUnanswered = 32;
 
+    /// <summary>How long the end of a stream waits for a slow client to take the last progress notifications.</summary>
+    public static readonly TimeSpan NoticeTime = TimeSpan.FromSeconds(1);
+
     /// <summary>
     /// The watchers by id. Only the loop that reads the client's requests changes this dictionary, so that loop may read it
     /// without the lock.
@@ -84,19 +87,24 @@ internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared,
     /// <summary>Ends the stream with a status after which the client authenticates again and resumes its watches.</summary>
     public void EndForOldToken() => _ = _oldToken.CancelAsync();
 
+    /// <param name="cancellation">Cancelled when the client has gone.</param>
+    /// <param name="stop">Ends the stream while the client is still there, so that it gets the last notifications.</param>
     public async Task RunAsync(IAsyncStreamReader<WatchRequest> requests, IServerStreamWriter<WatchResponse> responses,
-        CancellationToken cancellation)
+        CancellationToken cancellation, CancellationToken stop = default)
     {
-        using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation, _oldToken.Token);
+        using var ending = CancellationTokenSource.CreateLinkedTokenSource(cancellation, stop, _oldToken.Token);
+        using var late = new CancellationTokenSource(Timeout.InfiniteTimeSpan, shared.Time);
+        using var closing = CancellationTokenSource.CreateLinkedTokenSource(cancellation, late.Token);
         var resumable = responses as IResumableStreamWriter;
         resumable?.MakeResumable();
-        Task writing = WriteAsync(responses, ending.Token);
+        Task writing = WriteAsync(responses, closing.Token);
         Task reading = ReadAsync(requests, ending.Token);
         try
         {
             // After the client has ended its side of the stream, it still receives events (spec 02 §7.6).
             await (await Task.WhenAny(reading, writing, _evicted.Task).ConfigureAwait(false)).ConfigureAwait(false);
-            await (await Task.WhenAny(writing, _evicted.Task).ConfigureAwait(false)).ConfigureAwait(false);
+            await (await Task.WhenAny(writing, _evicted.Task).WaitAsync(ending.Token).ConfigureAwait(false))
+                .ConfigureAwait(false);
             if (Answers.IsSending)
             {
                 // A gRPC status cannot follow a response that is only partly sent, so reset the stream instead.
@@ -116,8 +124,16 @@ internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared,
         finally
         {
             await ending.CancelAsync().ConfigureAwait(false);
-            await Task.WhenAll(reading, writing).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await reading.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             await Task.WhenAll(_watchers.Values.Select(watcher => watcher.EndAsync())).ConfigureAwait(false);
+            if (!writing.IsCompleted && !_evicted.Task.IsCompleted && !cancellation.IsCancellationRequested)
+            {
+                late.CancelAfter(NoticeTime);
+                await SendLastNoticesAsync(closing.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+
+            await closing.CancelAsync().ConfigureAwait(false);
+            await writing.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
@@ -139,6 +155,29 @@ internal sealed class ClientWatchStream(EtcdClient client, SharedWatches shared,
         foreach (Watcher watcher in _watchers.Values)
         {
             Release(watcher.Request);
+        }
+    }
+
+    /// <summary>
+    /// Tells the client how far its watches have got, so that it does not resume an idle one in compacted history. All watchers
+    /// have ended, so no event can follow a notification.
+    /// </summary>
+    private async Task SendLastNoticesAsync(CancellationToken cancellation)
+    {
+        WatchResponse[] notices;
+        lock (Delivery)
+        {
+            notices = [.. _watchers.Values.Select(watcher => watcher.CreateLastNotice()).OfType<WatchResponse>()];
+        }
+
+        foreach (WatchResponse notice in notices)
+        {
+            await Answers.AddAsync(notice, maySplit: false, cancellation).ConfigureAwait(false);
+        }
+
+        while (notices.Length > 0 && Answers.NextSending() is { } sending)
+        {
+            await sending.WaitAsync(cancellation).ConfigureAwait(false);
         }
     }
 

@@ -63,6 +63,7 @@ internal sealed class SharedWatch
             RunsWithoutLeader = true,
             ProgressInterval = TimeSpan.FromSeconds(4),
             ProgressGroup = progress,
+            LeavesSilentMember = true,
         };
     }
 
@@ -98,12 +99,14 @@ internal sealed class SharedWatch
         }
     }
 
+    /// <summary>Removes a watcher, which takes along the progress that this watch knows.</summary>
     public void Leave(Watcher watcher)
     {
         lock (_lock)
         {
             if (_watchers.Remove(watcher))
             {
+                watcher.SkipTo(_reader.QuietUntil(_delivered));
                 _metrics.Watchers.Add(-1);
             }
 
@@ -146,8 +149,8 @@ internal sealed class SharedWatch
                 await ((Task)progress).WaitAsync(Endpoint.Patience, cancellation)
                     .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-                // If the member has been silent, check its health now. To the client library, a watch at a member that hangs
-                // looks like one without changes, and HTTP/2's pings would take twice as long to find the hang.
+                // If the member has been silent, check its health now. The reader's own check would take longer, and a client
+                // is waiting.
                 _reader.Endpoint?.CheckIfQuiet();
             }
 
@@ -184,6 +187,7 @@ internal sealed class SharedWatch
         {
             _hasEnded = true;
             left = [.. _watchers];
+            Array.ForEach(left, watcher => watcher.SkipTo(_reader.QuietUntil(_delivered)));
             _watchers.Clear();
         }
 

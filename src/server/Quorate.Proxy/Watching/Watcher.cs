@@ -28,6 +28,7 @@ internal sealed class Watcher
     private readonly TaskCompletionSource _answered = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private ResponseHeader _header = new();
     private bool _hasFallenBehind;
+    private bool _isCanceled;
     private CatchUpSlots.Slot? _slot;
 
     /// <summary>
@@ -123,6 +124,29 @@ internal sealed class Watcher
         }
     }
 
+    /// <summary>Takes the word of the shared watch that the range has had no further event up to a revision.</summary>
+    public void SkipTo(long revision)
+    {
+        lock (_stream.Delivery)
+        {
+            (Reached, Next) = (Math.Max(Reached, revision), Math.Max(Next, revision + 1));
+        }
+    }
+
+    /// <summary>
+    /// Returns the progress notification for a watcher that has ended with its stream. It is null unless the client has asked
+    /// for notifications, and this one is later than all that it has got. In particular, none has the revision of the last
+    /// event, because jetcd and older Go clients resume at that revision, and would get the event again.
+    /// </summary>
+    public WatchResponse? CreateLastNotice()
+    {
+        // Next is lower if an old member's report has overtaken events that the queue had no room for.
+        long revision = Math.Min(Reached, Next - 1);
+        return IsCreated && !_isCanceled && _request.ProgressNotify && revision > Reported
+            ? new WatchResponse { Header = new(_header) { Revision = revision }, WatchId = Id }
+            : null;
+    }
+
     /// <summary>Ends the watcher. Returns the header of the last response that it has received.</summary>
     public async Task<ResponseHeader> EndAsync()
     {
@@ -215,6 +239,7 @@ internal sealed class Watcher
         using var reader = new WatchReader(_stream.Client, request, memory.Token, _stream.Headers)
         {
             ReportsCreation = true,
+            LeavesSilentMember = true,
             RunsWithoutLeader = !RequireLeaderEnforcer.IsRequiredBy(_stream.Headers),
         };
         using var caughtUp = CancellationTokenSource.CreateLinkedTokenSource(memory.Token);
@@ -293,6 +318,7 @@ internal sealed class Watcher
     /// </summary>
     private async Task SendEndAsync(WatchResponse end)
     {
+        _isCanceled = true;
         await _turn.WaitAsync(_ending.Token).ConfigureAwait(false);
         (end.Created, end.WatchId) = IsCreated ? (false, Id) : (true, Refused);
 
@@ -356,6 +382,8 @@ internal sealed class Watcher
                     .ConfigureAwait(false);
                 if (isOrdered == false)
                 {
+                    // Without a request, no missing answer could show that this member has gone silent.
+                    asked.CheckIfQuiet();
                     slot.Dispose();
                 }
                 else if (isOrdered == true && reader.Endpoint == asked)
