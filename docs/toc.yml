@@ -60,6 +60,7 @@
   items:
     - href: dotnet/client.md
     - href: dotnet/errors.md
+    - href: dotnet/waits.md
     - href: dotnet/watches.md
     - href: dotnet/locks.md
     - href: dotnet/tls.md

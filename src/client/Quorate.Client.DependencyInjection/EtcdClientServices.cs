@@ -26,9 +26,13 @@ public static class EtcdClientServices
 
     /// <summary>
     /// Adds a health check that reads a key with the registered client. It is degraded while a registered cache of that client,
-    /// or settings from etcd, are not current. For a keyed client, only settings that share an endpoint with it count.
+    /// or settings from etcd, are not current or have a value that does not parse. For a keyed client, only settings that share
+    /// an endpoint with it count.
     /// </summary>
     /// <param name="key">The key of the client among several registered clients; null for the client without a key.</param>
+    /// <param name="failureStatus">
+    /// The result while the cluster does not answer; null for unhealthy. A lost quorum gives it to all hosts at once.
+    /// </param>
     public static IHealthChecksBuilder AddEtcd(this IHealthChecksBuilder checks, string name = "etcd", object? key = null,
         HealthStatus? failureStatus = null, IEnumerable<string>? tags = null) =>
         checks.Add(new HealthCheckRegistration(name, provider => CreateCheck(provider, key), failureStatus, tags));

@@ -28,7 +28,10 @@ public sealed class CacheView<T> : IReadOnlyDictionary<string, T>
     /// <summary>The revision of the cluster that the copy shows; 0 if nothing has been read yet.</summary>
     public long Revision => Source.Revision;
 
-    /// <summary>The keys that are left out of the view because their values cannot be decoded, with the reasons.</summary>
+    /// <summary>
+    /// The keys whose current values cannot be decoded, with the reasons. The view has the last valid value that the cache has
+    /// seen of such a key, or lacks the key if there was none.
+    /// </summary>
     public IReadOnlyDictionary<string, Exception> Errors => _errors;
 
     public int Count => _values.Count;
@@ -74,7 +77,9 @@ public sealed class CacheView<T> : IReadOnlyDictionary<string, T>
 
             // A key that is not text has no name of its own, and must not replace the value of the key that it resembles.
             bool isText = Utf8.IsValid(key.Memory.Span);
-            if (isText)
+
+            // A bad value leaves the last valid one in place, unless the key was deleted in between.
+            if (isText && pair?.CreateRevision != Source.Get(key)?.CreateRevision)
             {
                 values.Remove(name);
             }
@@ -91,7 +96,10 @@ public sealed class CacheView<T> : IReadOnlyDictionary<string, T>
                     throw new FormatException("the key is not UTF-8");
                 }
 
-                values.Add(name, decode(pair));
+                // Remove the entry first, because a dictionary keeps its old value if that equals the new one.
+                T value = decode(pair);
+                values.Remove(name);
+                values.Add(name, value);
             }
             catch (Exception error)
             {

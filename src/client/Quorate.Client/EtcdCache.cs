@@ -79,7 +79,9 @@ public class EtcdCache : IAsyncDisposable
 
     private EtcdClient Client => field ?? throw NotMockedErrors.NotOverridden(this);
 
-    /// <summary>Waits until the cache has reached a revision. After a write, pass its revision to see the write.</summary>
+    /// <summary>
+    /// Waits until the cache has reached a revision, also through an outage. After a write, pass its revision to see the write.
+    /// </summary>
     /// <exception cref="EtcdException">
     /// The cluster currently refuses the cache's read or watch, because a permission is missing or a limit is reached.
     /// </exception>
@@ -89,8 +91,13 @@ public class EtcdCache : IAsyncDisposable
     /// <summary>
     /// Returns the current state of the cluster, like a linearizable read. It makes one small call to get the current revision.
     /// </summary>
+    /// <exception cref="EtcdException">
+    /// The call has failed, the cluster refuses the cache, or the cache has not caught up within
+    /// <see cref="EtcdClientOptions.CallTimeout"/>.
+    /// </exception>
     public virtual async Task<CacheView> LatestAsync(CancellationToken cancellation = default)
     {
+        var deadline = new Deadline(Client.Options, Client.Options.CallTimeout);
         while (true)
         {
             CancellationTokenSource watching = _watching;
@@ -106,7 +113,8 @@ public class EtcdCache : IAsyncDisposable
 
             // Wait only while the same watch runs. If the range is read again meanwhile, the cluster may have been restored and
             // may never reach this revision, so start over.
-            if (await WaitAsync(now, watching, cancellation).ConfigureAwait(false) is { } view)
+            if (await AwaitCatchUpAsync(stop => WaitAsync(now, watching, stop), _range, Client.Options, deadline, cancellation)
+                .ConfigureAwait(false) is { } view)
             {
                 return view;
             }
@@ -154,6 +162,32 @@ public class EtcdCache : IAsyncDisposable
     internal static async Task<EtcdCache> OpenAsync(EtcdClient client, KeyRange range, CancellationToken cancellation) =>
         new(client, range, await ListAsync(client, range, cancellation).ConfigureAwait(false));
 
+    /// <summary>
+    /// Whether a first read has failed for an outage, or because a limit or the member's memory had no room. A program that may
+    /// start during an outage starts in both cases, because it may be the very release that ends a flood of reads.
+    /// </summary>
+    internal static bool IsUnavailable(EtcdException error) => error.IsTransient || error.Is(ErrorTraits.Shortage);
+
+    /// <summary>Runs a wait for a cache's progress, and ends it at a deadline.</summary>
+    /// <exception cref="EtcdException">The deadline has passed.</exception>
+    internal static async Task<T> AwaitCatchUpAsync<T>(Func<CancellationToken, Task<T>> wait, KeyRange range,
+        EtcdClientOptions options, Deadline deadline, CancellationToken cancellation)
+    {
+        TimeSpan left = deadline.Left is { } time ? new TimeSpan(Math.Max(time.Ticks, 0)) : Timeout.InfiniteTimeSpan;
+        using var late = new CancellationTokenSource(left, options.NetworkTime);
+        using var either = CancellationTokenSource.CreateLinkedTokenSource(late.Token, cancellation);
+        try
+        {
+            return await wait(either.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (either.IsCancellationRequested)
+        {
+            cancellation.ThrowIfCancellationRequested();
+            throw new EtcdException(StatusCode.DeadlineExceeded,
+                $"the cache of {range} has not caught up with the cluster within {nameof(options.CallTimeout)}");
+        }
+    }
+
     /// <param name="onlyWhile">
     /// A value of <c>_watching</c>. The method returns null once a new read of the range has replaced that watch. Pass null to
     /// keep waiting across such reads.
@@ -169,6 +203,7 @@ public class EtcdCache : IAsyncDisposable
             CacheView view = Current;
             if (onlyWhile is not null && onlyWhile != _watching)
             {
+                cancellation.ThrowIfCancellationRequested();
                 return null;
             }
 
@@ -331,7 +366,7 @@ public class EtcdCache : IAsyncDisposable
         {
             try
             {
-                return await ListAsync(Client, _range, _closing.Token).ConfigureAwait(false);
+                return await ListAsync(Client, _range, _closing.Token, outlastsLimit: true).ConfigureAwait(false);
             }
             catch (EtcdException error) when (error.IsTransient
                 || error.Kind is EtcdErrorKind.Compacted or EtcdErrorKind.FutureRevision)
@@ -353,10 +388,17 @@ public class EtcdCache : IAsyncDisposable
             .TrySetResult();
     }
 
+    /// <summary>
+    /// Reads a range in pages. If a rate limit refuses the first page, other readers have taken the room and may keep taking it,
+    /// so the read waits for at most the call timeout. A later page also waits for the time that the member names, because the
+    /// earlier pages of a large range exceed the limit by themselves.
+    /// </summary>
     /// <param name="revision">The revision to read; 0 for the current one.</param>
+    /// <param name="outlastsLimit">Whether to wait for a rate limit without end, because no caller waits for the result.</param>
     internal static async Task<CacheView> ListAsync(EtcdClient client, KeyRange range, CancellationToken cancellation,
-        long revision = 0)
+        long revision = 0, bool outlastsLimit = false)
     {
+        TimeSpan? timeout = outlastsLimit ? null : client.Options.CallTimeout;
         var pairs = CacheView.Empty.ToBuilder();
         KeyRange rest = range;
         long limit = PageSize;
@@ -366,8 +408,8 @@ public class EtcdCache : IAsyncDisposable
             try
             {
                 var options = new RangeOptions { Limit = limit, Revision = revision };
-                page = await client.AtAllowedRateAsync(() => client.RangeAsync(rest, options, cancellation), cancellation)
-                    .ConfigureAwait(false);
+                page = await client.AtAllowedRateAsync(() => client.RangeAsync(rest, options, cancellation), cancellation,
+                    patience: wait => pairs.Count == 0 ? timeout : timeout + wait).ConfigureAwait(false);
             }
             catch (EtcdException error) when (limit > 1
                 && error is { Code: StatusCode.ResourceExhausted, IsTransient: false, Kind: not EtcdErrorKind.LimitExceeded })

@@ -28,8 +28,8 @@ public abstract class EtcdCache<T>
     public abstract Task<CacheView<T>> LatestAsync(CancellationToken cancellation = default);
 
     /// <summary>
-    /// Returns the current state as soon as it is known, and then a new view after each change, until the host stops. A slow
-    /// reader may skip views, but always gets the latest. No error of the cluster ends the sequence.
+    /// Returns the current state as soon as it is known, and then a new view after each change, until the host begins to stop.
+    /// A slow reader may skip views, but always gets the latest. No error of the cluster ends the sequence.
     /// </summary>
     public abstract IAsyncEnumerable<CacheView<T>> ViewsAsync(CancellationToken cancellation = default);
 }

@@ -56,8 +56,14 @@ public partial class EtcdClient
     /// Makes a call of a bulk job, and repeats it for as long as a rate limit refuses it. That is safe for writes too, because
     /// such a refusal has no effect.
     /// </summary>
-    internal async Task<T> AtAllowedRateAsync<T>(Func<Task<T>> call, CancellationToken cancellation)
+    /// <param name="patience">
+    /// Gets the wait that the first refusal names, and returns for how long to repeat the call. Null stands for no limit.
+    /// </param>
+    internal async Task<T> AtAllowedRateAsync<T>(Func<Task<T>> call, CancellationToken cancellation,
+        Func<TimeSpan, TimeSpan?>? patience = null)
     {
+        long start = Options.TimeProvider.GetTimestamp();
+        TimeSpan? firstWait = null;
         while (true)
         {
             try
@@ -66,8 +72,15 @@ public partial class EtcdClient
             }
             catch (EtcdException error) when (error.RetryAfter is { } wait)
             {
+                TimeSpan? left = patience?.Invoke(firstWait ??= wait) - Options.TimeProvider.GetElapsedTime(start);
+                if (left <= TimeSpan.Zero)
+                {
+                    throw;
+                }
+
                 Options.WaitsForRate?.Invoke(error);
-                var pause = new TimeSpan(Math.Clamp(wait.Ticks, s_shortestRatePause.Ticks, s_longestRatePause.Ticks));
+                TimeSpan wanted = left < wait ? left.Value : wait;
+                var pause = new TimeSpan(Math.Clamp(wanted.Ticks, s_shortestRatePause.Ticks, s_longestRatePause.Ticks));
                 await Task.Delay(pause, Options.TimeProvider, cancellation).ConfigureAwait(false);
             }
         }

@@ -85,6 +85,10 @@ public partial class EtcdClient
     }
 
     /// <summary>Reads a range into a cache, and keeps the cache up to date.</summary>
+    /// <exception cref="EtcdException">
+    /// No member could be reached, the user may not read the range, or a limit of reads had no room within
+    /// <see cref="EtcdClientOptions.CallTimeout"/>.
+    /// </exception>
     public virtual Task<EtcdCache> OpenCacheAsync(KeyRange range, CancellationToken cancellation = default) =>
         EtcdCache.OpenAsync(this, range, cancellation);
 

@@ -8,6 +8,9 @@ internal interface IClusterCopy
 
     bool IsCurrent { get; }
 
+    /// <summary>The keys whose current values do not parse.</summary>
+    IReadOnlyCollection<string> BadKeys { get; }
+
     /// <summary>The options of the client that reads it.</summary>
     EtcdClientOptions ClientOptions { get; }
 }

@@ -28,6 +28,7 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, ICluste
     /// <summary>The cache that the settings last came from; null if the cluster has not been read yet.</summary>
     private volatile EtcdCache? _cache;
     private Task? _following;
+    private bool _hasStarted;
     private volatile bool _isNotifying;
     private int _isDisposed;
 
@@ -52,10 +53,14 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, ICluste
     /// <summary>Settings that are not meant to be reloaded count as current once they have been read from the cluster.</summary>
     public bool IsCurrent => _cache is { } cache && (cache.IsCurrent || !_source.ReloadOnChange);
 
+    public IReadOnlyCollection<string> BadKeys => [.. _names.Malformed.Keys];
+
     /// <summary>Blocks until the settings are known, because services that start next may need them.</summary>
     /// <exception cref="EtcdException">
-    /// The cluster refuses the read; or it does not answer, the source is not optional, and there is no readable state file.
+    /// The user may not read the keys; or the cluster has no answer or no room for the read, the source is not optional, and
+    /// there is no readable state file.
     /// </exception>
+    /// <exception cref="InvalidDataException">A value is malformed JSON, and the source is not optional.</exception>
     public override void Load() => Task.Run(LoadAsync).GetAwaiter().GetResult();
 
     public override bool TryGet(string key, out string? value) => _settings.TryGet(key, out value);
@@ -104,6 +109,7 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, ICluste
             return;
         }
 
+        Dictionary<string, string?>? known = _names.Saved = _source.StateFile is { } file ? StateFile.Read(file) : null;
         EtcdCache? cache = null;
         try
         {
@@ -111,9 +117,14 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, ICluste
             Apply(cache.Current, isFirst: true);
             _cache = cache;
         }
-        catch (EtcdException error) when (error.IsTransient)
+        catch (InvalidDataException) when (cache is not null)
         {
-            if (_source.StateFile is { } file && StateFile.Read(file) is { } known)
+            await cache.DisposeAsync().ConfigureAwait(false);
+            throw;
+        }
+        catch (EtcdException error) when (EtcdCache.IsUnavailable(error))
+        {
+            if (known is not null)
             {
                 known.ToList().ForEach(each => Set(each.Key, each.Value));
             }
@@ -126,6 +137,7 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, ICluste
             }
         }
 
+        _hasStarted = true;
         if (_source.ReloadOnChange)
         {
             _following = _loop.RunAsync(closing => FollowAsync(Interlocked.Exchange(ref cache, null), closing), _closing.Token);
@@ -151,7 +163,7 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, ICluste
                 if (hasChanged)
                 {
                     _isNotifying = true;
-                    _loop.Try("a subscriber to changes", OnReload);
+                    _loop.Try("a subscriber to changes", Notify);
                     _isNotifying = false;
                 }
             }
@@ -160,11 +172,35 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, ICluste
         throw new OperationCanceledException("the watch has ended");
     }
 
+    /// <summary>Runs the subscribers. An error that quotes a setting's value, as the binder's do, is replaced.</summary>
+    private void Notify()
+    {
+        try
+        {
+            OnReload();
+        }
+        catch (Exception error)
+        {
+            string text = error.ToString();
+            string[] quoted = [.. _settings.ToDictionary()
+                .Where(each => each.Value?.Length > 0 && text.Contains($"'{each.Value}'", StringComparison.Ordinal))
+                .Select(each => each.Key)];
+            if (quoted.Length == 0)
+            {
+                throw;
+            }
+
+            throw new InvalidDataException($"{error.GetBaseException().GetType().Name} for the value of "
+                + $"{string.Join(" or ", quoted)}; the message is withheld, because it quotes that value");
+        }
+    }
+
     /// <param name="isFirst">
     /// Whether this is the first load. The state file may then be out of date, so it is written even if the settings have not
     /// changed.
     /// </param>
     /// <returns>False if the settings have not changed.</returns>
+    /// <exception cref="InvalidDataException">The program is starting, and needs a value that is malformed.</exception>
     private bool Apply(CacheView view, bool isFirst)
     {
         (List<SettingsTable.Entry> removed, List<SettingsTable.Entry> added) = _names.ChangesTo(view, _source.Prefix);
@@ -175,6 +211,12 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, ICluste
             _temporary.Clear();
             before = _settings;
             _settings = after = before.With(removed, added);
+        }
+
+        if (!_hasStarted && !_source.Optional && _names.Malformed.Count > 0)
+        {
+            string keys = string.Join(", ", _names.Malformed.Select(each => $"{each.Key} (line {each.Value})"));
+            throw new InvalidDataException($"the settings {_source.Prefix} cannot be read: malformed JSON in {keys}");
         }
 
         bool hasChanged = removed.Concat(added).Any(each =>

@@ -16,8 +16,8 @@ public sealed class EtcdConfigurationSource : IConfigurationSource
     public EtcdClientOptions? Client { get; set; }
 
     /// <summary>
-    /// Whether the program may start while the cluster does not answer. With <c>ReloadOnChange</c>, it then gets the settings
-    /// when the cluster is back.
+    /// Whether the program may start while the cluster does not answer, a limit refuses the read, or a value is malformed JSON.
+    /// With <c>ReloadOnChange</c>, it gets the missing settings as soon as they can be read.
     /// </summary>
     public bool Optional { get; set; }
 

@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using System.Globalization;
 using System.Text.Json;
 using System.Text.RegularExpressions;
@@ -9,10 +10,14 @@ using Quorate.Protocol.Text;
 namespace Quorate.Extensions.Configuration;
 
 /// <summary>
-/// Converts etcd's key-value pairs to settings. A JSON object or array becomes one setting for each value in it.
+/// Converts etcd's key-value pairs to settings. A JSON object or array becomes one setting for each value in it. If it is
+/// malformed, its key keeps the settings of its last valid value, or has none.
 /// </summary>
 internal sealed partial class SettingsParser(ILogger logger)
 {
+    /// <summary>The pattern for the white space and the comments that may stand between the parts of JSON.</summary>
+    private const string Gap = @"(?>(?:\s+|//[^\n]*|/\*.*?\*/)*)";
+
     private static readonly JsonDocumentOptions s_json = new()
     {
         AllowTrailingCommas = true,
@@ -22,6 +27,14 @@ internal sealed partial class SettingsParser(ILogger logger)
     private readonly ILogger _logger = logger;
     private readonly Dictionary<EtcdBytes, Parsed> _parsed = [];
     private CacheView? _last;
+    private volatile ImmutableSortedDictionary<string, long> _malformed =
+        ImmutableSortedDictionary.Create<string, long>(StringComparer.Ordinal);
+
+    /// <summary>The keys whose current values are malformed, each with the line of its fault. Any thread may read it.</summary>
+    public IReadOnlyDictionary<string, long> Malformed => _malformed;
+
+    /// <summary>The settings of an earlier run, which stand in for the malformed values of the first view.</summary>
+    public Dictionary<string, string?>? Saved { get; set; }
 
     /// <summary>Returns the settings that have to be removed and added since the previous call.</summary>
     /// <param name="prefix">
@@ -38,56 +51,75 @@ internal sealed partial class SettingsParser(ILogger logger)
             string name = System.Text.Encoding.UTF8.GetString(key.Memory.Span[prefixLength..]);
             Parsed? before = _parsed.GetValueOrDefault(key);
             string? text = pair is null ? null : FileText.Decode(pair.Value.Span);
-            if ((!isWhole && name is not ("" or ['/' or ':', ..])) || before?.Text == text)
+            bool isSameKey = before?.CreateRevision == pair?.CreateRevision;
+            if ((!isWhole && name is not ("" or ['/' or ':', ..])) || (isSameKey && before?.Text == text))
             {
                 continue;
             }
 
             removed.AddRange(before?.EntriesOf(key) ?? []);
             _parsed.Remove(key);
+            long? faultyLine = null;
             if (text is not null)
             {
-                string[] sections = name.Split(['/', ':'], StringSplitOptions.RemoveEmptyEntries);
-                _parsed[key] = Parse(key, text, string.Join(ConfigurationPath.KeyDelimiter, sections), before);
-                added.AddRange(_parsed[key].EntriesOf(key));
+                string path = string.Join(ConfigurationPath.KeyDelimiter,
+                    name.Split(['/', ':'], StringSplitOptions.RemoveEmptyEntries));
+
+                // If the key was deleted in between, its earlier value does not count, as on the hosts that saw the deletion.
+                Parsed? earlier = isSameKey ? before : null;
+                Parsed parsed = Parse(text, path, earlier, out faultyLine) ?? KeepLastValid(key, path, earlier, faultyLine);
+                _parsed[key] = parsed with { Text = text, CreateRevision = pair!.CreateRevision };
+                added.AddRange(parsed.EntriesOf(key));
             }
+
+            _malformed = faultyLine is { } line ? _malformed.SetItem(key.ToString(), line) : _malformed.Remove(key.ToString());
         }
 
-        _last = view;
+        (_last, Saved) = (view, null);
         return (removed, added);
     }
 
-    private Parsed Parse(EtcdBytes key, string text, string name, Parsed? before)
+    /// <summary>Returns null if the value is malformed JSON, and then also the line of its fault.</summary>
+    private static Parsed? Parse(string text, string name, Parsed? before, out long? faultyLine)
     {
+        faultyLine = null;
         string trimmed = text.Trim();
-        if (trimmed is ['{' or '[', ..] or [.., '}' or ']'] || (before is { IsJson: true } && JsonRemains().IsMatch(trimmed)))
+
+        // Other values, such as templates and IPv6 addresses, have brackets too. They are text, unless they replace JSON.
+        bool hasBrackets = trimmed is ['{' or '[', ..] or [.., '}' or ']'];
+        bool mustBeJson = JsonStart().IsMatch(trimmed)
+            || (before is { IsJson: true } && (hasBrackets || JsonRemains().IsMatch(trimmed)));
+        if (hasBrackets || mustBeJson)
         {
             try
             {
                 using var json = JsonDocument.Parse(trimmed, s_json);
-                var parsed = new Parsed(text, IsJson: true, new(StringComparer.OrdinalIgnoreCase));
+                var parsed = new Parsed(IsJson: true, new(StringComparer.OrdinalIgnoreCase));
                 Add(parsed.Settings, name, json.RootElement);
                 return parsed;
             }
             catch (Exception error) when (error is JsonException or InvalidOperationException)
             {
-                if (before is { IsJson: true })
+                if (mustBeJson)
                 {
-                    LogMalformed(key.ToString(), "its last valid settings stay", LineOf(error));
-                    return before with { Text = text };
-                }
-
-                // Log an error only if the value really looks like JSON. Other values, such as templates and IPv6 addresses, have
-                // brackets too.
-                if (JsonStart().IsMatch(trimmed))
-                {
-                    LogMalformed(key.ToString(), "it is taken as text", LineOf(error));
+                    faultyLine = LineOf(error);
+                    return null;
                 }
             }
         }
 
-        return new Parsed(text, IsJson: false, name.Length > 0 ? new() { [name] = text } : []);
+        return new Parsed(IsJson: false, name.Length > 0 ? new() { [name] = text } : []);
     }
+
+    private Parsed KeepLastValid(EtcdBytes key, string name, Parsed? before, long? faultyLine)
+    {
+        Parsed kept = before ?? new Parsed(IsJson: false, (Saved ?? []).Where(each => IsIn(name, each.Key)).ToDictionary());
+        LogMalformed(key.ToString(), kept.Settings.Count > 0 ? "its last valid settings stay" : "it is left out", faultyLine);
+        return kept;
+    }
+
+    private static bool IsIn(string section, string name) =>
+        $"{name}:".StartsWith(Join(section, ""), StringComparison.OrdinalIgnoreCase);
 
     private static void Add(Dictionary<string, string?> settings, string name, JsonElement value)
     {
@@ -125,7 +157,11 @@ internal sealed partial class SettingsParser(ILogger logger)
     /// </summary>
     private static long LineOf(Exception error) => 1 + ((error as JsonException)?.LineNumber ?? 0);
 
-    [GeneratedRegex("""^[\[{\s]*["']""")]
+    /// <summary>
+    /// Matches a value that is meant as JSON. It begins with brackets and a quotation mark, or it is an object that has kept the
+    /// single quotes of a shell or lost its first brace.
+    /// </summary>
+    [GeneratedRegex($$"""^{{Gap}}(?:(?:[\[{]{{Gap}})+["']|'\{\s*"|"[^"{}]*"\s*:.*\}$)""", RegexOptions.Singleline)]
     private static partial Regex JsonStart();
 
     /// <summary>
@@ -135,14 +171,18 @@ internal sealed partial class SettingsParser(ILogger logger)
     private static partial Regex JsonRemains();
 
     [LoggerMessage(1, LogLevel.Error, "The value of {Key} is malformed JSON, so {Outcome}; see its line {Line}")]
-    private partial void LogMalformed(string key, string outcome, long line);
+    private partial void LogMalformed(string key, string outcome, long? line);
 
     /// <summary>
     /// The current value of a key, and the settings parsed from it. If a JSON value has become malformed, the settings are still
     /// those of the last valid value.
     /// </summary>
-    private sealed record Parsed(string Text, bool IsJson, Dictionary<string, string?> Settings)
+    private sealed record Parsed(bool IsJson, Dictionary<string, string?> Settings)
     {
+        public string Text { get; init; } = "";
+
+        public long CreateRevision { get; init; }
+
         public IEnumerable<SettingsTable.Entry> EntriesOf(EtcdBytes key) =>
             Settings.Select(each => new SettingsTable.Entry(each.Key, key, each.Value));
     }

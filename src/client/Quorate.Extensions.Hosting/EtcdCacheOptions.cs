@@ -13,7 +13,8 @@ public sealed class EtcdCacheOptions
     public object? ServiceKey { get; set; }
 
     /// <summary>
-    /// Whether the host may start while the cluster does not answer. The cache is then empty until the cluster is back.
+    /// Whether the host may start while the cluster does not answer, or a limit refuses the read. The cache is then empty until
+    /// a read succeeds.
     /// </summary>
     public bool Optional { get; set; }
 }

@@ -36,7 +36,8 @@ public static class EtcdHostingExtensions
 
     /// <summary>
     /// Registers an <see cref="EtcdCache{T}"/> of the JSON values under a prefix. The host reads them when it starts, before the
-    /// hosted services that are added later, and fails to start if it cannot. A value that does not parse is logged and left out.
+    /// hosted services that are added later, and fails to start if it cannot. A value that does not parse is logged and makes the
+    /// health check degraded, and its key keeps its last valid value.
     /// </summary>
     /// <exception cref="InvalidOperationException">There already is a cache of this type with the same service key.</exception>
     public static IServiceCollection AddEtcdCache<T>(this IServiceCollection services, string prefix, JsonTypeInfo<T> type,
@@ -56,7 +57,8 @@ public static class EtcdHostingExtensions
         HostedCache<T> Find(IServiceProvider provider) => provider.GetRequiredKeyedService<HostedCache<T>>(own);
         return services
             .AddKeyedSingleton(own, (provider, _) => new HostedCache<T>(Client(provider, options.Client), prefix, type,
-                options.Optional, new NonThrowingLogger(provider.GetRequiredService<ILogger<EtcdCache>>())))
+                options.Optional, new NonThrowingLogger(provider.GetRequiredService<ILogger<EtcdCache>>()),
+                provider.GetService<IHostApplicationLifetime>()?.ApplicationStopping ?? CancellationToken.None))
             .AddKeyedSingleton<EtcdCache<T>>(options.ServiceKey, (provider, _) => Find(provider))
             .AddKeyedSingleton<IClusterCopy>(options.Client, (provider, _) => Find(provider))
             .AddSingleton<IHostedService>(Find);

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Microsoft.Extensions.Time.Testing;
 
 namespace Quorate.Client.Tests;
 
@@ -72,6 +73,35 @@ public sealed class LimitTests : MemberTests
             await Eventually.HoldsAsync(async () => (await root.ListLimitsAsync())[0].Refusals > before);
             return call;
         }
+    }
+
+    [Fact]
+    public async Task A_cache_waits_beyond_the_call_timeout_for_the_room_that_its_own_pages_have_taken_but_not_for_others()
+    {
+        await Task.WhenAll(Enumerable.Range(0, 1002).Select(number => Etcd.PutAsync($"/a/{number}", new byte[100])));
+        await Etcd.AddUserAsync("root", "p");
+        await Etcd.GrantRoleAsync("root", "root");
+        await Etcd.SetLimitAsync(LimitKind.ReadBytesPerSecond, "root", 1);
+        await Etcd.EnableAuthAsync();
+        var time = new FakeTimeProvider();
+        await using var root = new EtcdClient(Etcd.Options with { User = "root", Password = "p", TimeProvider = time });
+        Task<EtcdCache> large = root.OpenCacheAsync(KeyRange.Prefix("/a/"));
+        await Eventually.HoldsAsync(async () => (await root.ListLimitsAsync())[0].Refusals > 0);
+
+        Task<EtcdCache> late = root.OpenCacheAsync(KeyRange.Prefix("/a/"));
+        await AdvanceUntilEndAsync(late);
+        Assert.Equal(EtcdErrorKind.LimitExceeded, (await Assert.ThrowsAsync<EtcdException>(() => late)).Kind);
+
+        await root.SetLimitAsync(LimitKind.ReadBytesPerSecond, "root", 1_000_000_000);
+        await AdvanceUntilEndAsync(large);
+        await using EtcdCache cache = await large;
+        Assert.Equal(1002, cache.Current.Pairs.Count);
+
+        Task AdvanceUntilEndAsync(Task opening) => Eventually.HoldsAsync(() =>
+        {
+            time.Advance(TimeSpan.FromSeconds(2));
+            return opening.IsCompleted;
+        });
     }
 
     [Theory]

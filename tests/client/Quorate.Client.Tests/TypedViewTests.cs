@@ -49,6 +49,18 @@ public sealed class TypedViewTests
         Assert.Equal((1, 0), (_decoded, view.Errors.Count));
     }
 
+    [Theory]
+    [InlineData(1, true)]
+    [InlineData(3, false)]
+    public void A_bad_value_leaves_the_last_valid_one_unless_the_key_was_deleted_in_between(long created, bool isKept)
+    {
+        CacheView<int> view = Follow(CacheView<int>.Of("p/", 0, []), EtcdModelFactory.CacheView([Pair("a", "1", 1)]));
+
+        view = Follow(view, EtcdModelFactory.CacheView([Pair("a", "x", 3) with { CreateRevision = created }]));
+
+        Assert.Equal((isKept, "a"), (view.ContainsKey("a"), view.Errors.Keys.Single()));
+    }
+
     private static EtcdPair Pair(string key, string value, long revision) =>
         EtcdModelFactory.EtcdPair($"p/{key}", value, modRevision: revision);
 

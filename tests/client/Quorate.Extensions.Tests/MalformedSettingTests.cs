@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Configuration;
+using Quorate.Extensions.Configuration;
 
 namespace Quorate.Extensions.Tests;
 
@@ -39,15 +40,95 @@ public sealed class MalformedSettingTests
     }
 
     [Theory]
-    [InlineData("""{ "RequireLogin": true """, 1)]
-    [InlineData("[{Timestamp}] {Message}", 0)]
-    [InlineData("[::1]:80", 0)]
-    public async Task Without_a_good_value_it_is_text_and_is_logged_if_it_resembles_JSON(string value, int errors)
+    [InlineData("""{ "RequireLogin": true """)]
+    [InlineData("""{ "RequireLogin": true "Minutes": 5 }""")]
+    [InlineData(""" "RequireLogin": true }""")]
+    [InlineData("{ 'RequireLogin': true }")]
+    [InlineData("""'{ "RequireLogin": true }'""")]
+    [InlineData("""[ { "RequireLogin": true } """)]
+    [InlineData("""/* note */ { /* note */ "RequireLogin": tru }""")]
+    public async Task At_the_first_load_a_malformed_value_fails_unless_the_source_is_optional(string value)
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        await etcd.Client.PutAsync("s/Shop", value);
+        await etcd.Client.PutAsync("s/Mark", "1");
+
+        Assert.Equal("the settings s/ cannot be read: malformed JSON in s/Shop (line 1)",
+            Assert.Throws<InvalidDataException>(() => Load(etcd)).Message);
+
+        using ConfigurationRoot settings = Load(etcd, source => source.Optional = true);
+        Assert.Equal((false, "1"), (settings.GetSection("Shop").Exists(), settings["Mark"]));
+        await etcd.Client.PutAsync("s/Shop", Good);
+        await Eventually.HoldsAsync(() => settings["Shop:RequireLogin"] == "True");
+    }
+
+    [Theory]
+    [InlineData("[{Timestamp}] {Message}")]
+    [InlineData("'{Name}' logged in from {Address}")]
+    [InlineData("\"{Name}\": {Message}")]
+    [InlineData("\"Hello\" to {Name}")]
+    [InlineData("{Timestamp:'at' HH:mm}")]
+    [InlineData("[::1]:80")]
+    [InlineData("//host/share/{Name}")]
+    public async Task Text_with_brackets_is_no_malformed_JSON(string value)
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
         await etcd.Client.PutAsync("s/Shop", value);
         using ConfigurationRoot settings = Load(etcd);
-        Assert.Equal((value, errors), (settings["Shop"], Errors));
+        Assert.Equal((value, 0), (settings["Shop"], Errors));
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task The_state_file_supplies_the_last_valid_value(bool startsInOutage)
+    {
+        string file = Path.GetTempFileName();
+        try
+        {
+            await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+            await etcd.Client.PutAsync("s/Shop", Good);
+            await etcd.Client.PutAsync("s/Shopping", "old");
+            Load(etcd, source => source.StateFile = file).Dispose();
+            await etcd.Client.PutAsync("s/Shop", Good[..^1]);
+            await etcd.Client.DeleteAsync("s/Shopping");
+            Assert.Throws<InvalidDataException>(() => Load(etcd, source => source.StateFile = file));
+            if (startsInOutage)
+            {
+                await etcd.StopAsync(0);
+            }
+
+            using ConfigurationRoot settings =
+                Load(etcd, source => (source.StateFile, source.Optional) = (file, !startsInOutage));
+            if (startsInOutage)
+            {
+                await etcd.StartAsync(0);
+            }
+
+            await Eventually.HoldsAsync(() => settings["Shopping"] is null);
+            Assert.Equal("True", settings["Shop:RequireLogin"]);
+        }
+        finally
+        {
+            File.Delete(file);
+        }
+    }
+
+    [Fact]
+    public async Task A_reload_on_request_keeps_the_last_valid_value_and_a_key_that_was_deleted_has_none()
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        await etcd.Client.PutAsync("s/Shop", Good);
+        using ConfigurationRoot settings = Load(etcd, source => source.ReloadOnChange = false);
+
+        await etcd.Client.PutAsync("s/Shop", "[::1]");
+        settings.Reload();
+        Assert.Equal("True", settings["Shop:RequireLogin"]);
+
+        await etcd.Client.DeleteAsync("s/Shop");
+        await etcd.Client.PutAsync("s/Shop", "[::1]");
+        settings.Reload();
+        Assert.Equal((null, "[::1]"), (settings["Shop:RequireLogin"], settings["Shop"]));
     }
 
     /// <summary>Read as UTF-8, both signs are an invalid byte and a zero, so the two values would look alike.</summary>
@@ -69,6 +150,10 @@ public sealed class MalformedSettingTests
         Assert.Equal("¥", settings[name]);
     }
 
-    private ConfigurationRoot Load(EtcdTestCluster etcd) =>
-        (ConfigurationRoot)new ConfigurationBuilder().AddEtcd("s/", etcd.Client.Options with { LoggerFactory = _logs }).Build();
+    private ConfigurationRoot Load(EtcdTestCluster etcd, Action<EtcdConfigurationSource>? configure = null) =>
+        (ConfigurationRoot)new ConfigurationBuilder().AddEtcd("s/", source =>
+        {
+            source.Client = etcd.Client.Options with { LoggerFactory = _logs };
+            configure?.Invoke(source);
+        }).Build();
 }

@@ -1,5 +1,4 @@
-using Grpc.Core;
-using Grpc.Core.Interceptors;
+using System.Text.Json.Serialization;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
@@ -10,7 +9,7 @@ using Quorate.Client.DependencyInjection;
 namespace Quorate.Extensions.Tests;
 
 /// <summary>Tests typed caches in a .NET generic host, and what the health check says about stale state.</summary>
-public sealed class TypedCacheTests
+public sealed partial class TypedCacheTests
 {
     [Fact]
     public async Task A_cache_follows_its_prefix_from_the_start_of_the_host_to_its_stop_and_reports_bad_values()
@@ -32,7 +31,8 @@ public sealed class TypedCacheTests
         CacheView<Shop> first = views.Current;
         Assert.Equal(new("a", new Shop("Corner")), Assert.Single(first));
         Assert.Equal(["bad", "null"], first.Errors.Keys);
-        Assert.Single(logs.Lines, line => line.StartsWith("Error: The cache leaves out shops/bad", StringComparison.Ordinal));
+        Assert.Single(logs.Lines, line => line == "Error: The cache keeps the last valid value of shops/bad, if it has seen one: "
+            + "the value of shops/bad at revision 3 is malformed JSON; see its line 1, near byte 2");
 
         long mended = await etcd.Client.PutAsync("shops/bad", """{ "Name": "Mended" }""");
         Assert.Equal("Mended", (await shops.AtLeastAsync(mended))["bad"].Name);
@@ -44,6 +44,75 @@ public sealed class TypedCacheTests
         await host.StopAsync();
         Assert.False(await views.MoveNextAsync());
         Assert.Equal((false, 2), (shops.IsCurrent, shops.Current.Count));
+    }
+
+    [Fact]
+    public async Task A_typo_leaves_the_last_valid_value_and_degrades_the_health_until_it_is_mended_or_deleted()
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        await etcd.Client.PutAsync("shops/a", """{ "Name": "Corner" }""");
+        HostApplicationBuilder builder = Builder(etcd);
+        builder.Configuration.AddEtcd("shops/", etcd.Client.Options with { LoggerFactory = new RecordingLogs() });
+        builder.Services.AddEtcdClient("etcd").AddEtcdCache<Shop>("shops/").AddHealthChecks().AddEtcd();
+        using IHost host = builder.Build();
+        await host.StartAsync();
+        var shops = host.Services.GetRequiredService<EtcdCache<Shop>>();
+        const string Both = "the cache of shops/ cannot parse the value of shops/a; "
+            + "the configuration from shops/ cannot parse the value of shops/a";
+
+        await etcd.Client.PutAsync("shops/a", """{ "Name" "Typo" }""");
+        await ExpectAsync(Both, "Corner");
+        await etcd.Client.PutAsync("shops/a", """{ "Name": "Mended" }""");
+        await ExpectAsync(null, "Mended");
+        await etcd.Client.PutAsync("shops/a", "{");
+        await ExpectAsync(Both, "Mended");
+        await etcd.Client.DeleteAsync("shops/a");
+        await ExpectAsync(null, null);
+
+        async Task ExpectAsync(string? trouble, string? name)
+        {
+            var health = host.Services.GetRequiredService<HealthCheckService>();
+            await Eventually.HoldsAsync(async () => (await health.CheckHealthAsync()).Entries["etcd"] is var entry
+                && (trouble is null ? entry.Status == HealthStatus.Healthy
+                    : (entry.Status, entry.Description) == (HealthStatus.Degraded, trouble)));
+            Assert.Equal((name, name), (shops.Current.GetValueOrDefault("a")?.Name, builder.Configuration["a:Name"]));
+        }
+    }
+
+    [Fact]
+    public async Task A_cache_can_be_awaited_before_its_start_and_stays_current_while_the_host_stops()
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        await etcd.Client.PutAsync("a/k", "1");
+        HostApplicationBuilder builder = Builder(etcd);
+        builder.Services.AddEtcdClient("etcd").AddEtcdCache<int>("a/");
+        using IHost host = builder.Build();
+        var cache = host.Services.GetRequiredService<EtcdCache<int>>();
+
+        Assert.Equal(1, (await cache.LatestAsync())["k"]);
+        await host.StartAsync();
+        Task<int> reading = cache.ViewsAsync().CountAsync().AsTask();
+        host.Services.GetRequiredService<IHostApplicationLifetime>().StopApplication();
+
+        Assert.Equal(1, await reading);
+        Assert.Equal(2, (await cache.AtLeastAsync(await etcd.Client.PutAsync("a/k", "2")))["k"]);
+        Assert.Equal(2, (await cache.ViewsAsync().SingleAsync())["k"]);
+    }
+
+    [Fact]
+    public async Task The_context_that_the_manual_gives_for_Native_AOT_reads_names_in_any_case()
+    {
+        Assert.Contains("[JsonSourceGenerationOptions(PropertyNameCaseInsensitive = true)]",
+            File.ReadAllText(Path.Combine(PublicApi.Repository(), "docs/dotnet/client.md")));
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        await etcd.Client.PutAsync("shops/a", """{ "name": "Corner" }""");
+        HostApplicationBuilder builder = Builder(etcd);
+        builder.Services.AddEtcdClient("etcd").AddEtcdCache("shops/", MyContext.Default.Shop);
+        using IHost host = builder.Build();
+
+        await host.StartAsync();
+
+        Assert.Equal("Corner", host.Services.GetRequiredService<EtcdCache<Shop>>().Current["a"].Name);
     }
 
     [Fact]
@@ -143,20 +212,7 @@ public sealed class TypedCacheTests
 
     private sealed record Shop(string Name);
 
-    private sealed class WatchBlocker : Interceptor
-    {
-        public bool IsBlocking { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
-
-        public override AsyncDuplexStreamingCall<TRequest, TResponse> AsyncDuplexStreamingCall<TRequest, TResponse>(
-            ClientInterceptorContext<TRequest, TResponse> context,
-            AsyncDuplexStreamingCallContinuation<TRequest, TResponse> continuation)
-        {
-            if (IsBlocking)
-            {
-                throw new RpcException(new Status(StatusCode.Unavailable, "blocked"));
-            }
-
-            return continuation(context);
-        }
-    }
+    [JsonSerializable(typeof(Shop))]
+    [JsonSourceGenerationOptions(PropertyNameCaseInsensitive = true)]
+    private sealed partial class MyContext : JsonSerializerContext;
 }

@@ -16,7 +16,9 @@ public static partial class EtcdJson
     public static EtcdBytes Serialize<T>(T value, JsonTypeInfo<T> type) => JsonSerializer.SerializeToUtf8Bytes(value, type);
 
     /// <summary>Parses the value of a pair. It may begin with the byte order mark of UTF-8 or UTF-16, as files do.</summary>
-    /// <exception cref="JsonException">The value is not JSON of this type. The message names the key.</exception>
+    /// <exception cref="JsonException">
+    /// The value is not JSON of this type. The message names the key and the position, but quotes nothing of the value.
+    /// </exception>
     public static T? ReadJson<T>(this EtcdPair pair, JsonTypeInfo<T> type)
     {
         ArgumentNullException.ThrowIfNull(pair);
@@ -28,9 +30,14 @@ public static partial class EtcdJson
         }
         catch (Exception error) when (error is JsonException or DecoderFallbackException)
         {
+            // The parser's message quotes the value, and its path has the keys of dictionaries. Both may be secret.
             var place = error as JsonException;
-            throw new JsonException($"the value of {pair.KeyText} at revision {pair.ModRevision} is invalid: {error.Message}",
-                place?.Path, place?.LineNumber, place?.BytePositionInLine, error);
+            string fault = error is DecoderFallbackException || error.InnerException is JsonException ? "is malformed JSON"
+                : $"does not fit the type {typeof(T).Name}";
+            string position = place?.LineNumber is null ? ""
+                : $"; see its line {place.LineNumber + 1}, near byte {place.BytePositionInLine + 1}";
+            throw new JsonException($"the value of {pair.KeyText} at revision {pair.ModRevision} {fault}{position}",
+                path: null, place?.LineNumber, place?.BytePositionInLine);
         }
     }
 
