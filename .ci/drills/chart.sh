@@ -12,9 +12,9 @@ prepare() {
   build_image PREVIOUS "$previous"
 }
 
-manual() { # manual HEADING NUMBER [PATTERN]: runs a block of the page, or its matching lines
+manual() { # manual HEADING NUMBER [PATTERN [FLAG]]: runs a block of the page, or its matching lines; the last one gets the FLAG
   local commands
-  commands=$(block deploy/kubernetes.md "$1" "$2" | grep -e "${3:-.}") && bash -exo pipefail -c "$commands" &>> manual.log
+  commands=$(block deploy/kubernetes.md "$1" "$2" | grep -e "${3:-.}") && bash -exo pipefail -c "$commands ${4:-}" &>> manual.log
 }
 edit_values() { jq "$1" values.yaml > values.new && mv values.new values.yaml; } # edit_values FILTER
 set_values() { edit_values "$1" && manual Install 1 ^helm; }
@@ -46,17 +46,63 @@ start_kubernetes() {
   start_node registry.example/quorate
   start_native plane etcd --unsafe-no-fsync
   start_control_plane "$host_address"
-  guest 'install /share/kube-proxy /usr/local/bin; mkdir -p /volumes/{1..8}; systemd-run --quiet --unit kube-proxy kube-proxy \
+  guest 'install /share/kube-proxy /usr/local/bin; mkdir -p /volumes/{1..12}; systemd-run --quiet --unit kube-proxy kube-proxy \
     --kubeconfig /share/super-admin.conf --hostname-override cp1 --proxy-mode nftables --iptables-sync-period 1h'
   printf '%s\n' '. {' 'kubernetes cluster.local in-addr.arpa {' "kubeconfig $KUBECONFIG" '}' '}' > Corefile
   "$checkout/artifacts/coredns/bin/coredns" &> coredns.log &
   printf '%s\n' "nameserver $host_address" 'search cluster.local' 'options ndots:5' > resolv.conf
   mount --bind resolv.conf /etc/resolv.conf
-  jq -n 'range(1; 9) | {apiVersion: "v1", kind: "PersistentVolume", metadata: {name: "volume-\(.)"}, spec: {
+  jq -n 'range(1; 13) | {apiVersion: "v1", kind: "PersistentVolume", metadata: {name: "volume-\(.)"}, spec: {
     capacity: {storage: "50Gi"}, accessModes: ["ReadWriteOnce"], local: {path: "/volumes/\(.)"},
     nodeAffinity: {required: {nodeSelectorTerms: [{matchExpressions: [{key: "kubernetes.io/os", operator: "Exists"}]}]}}}}' |
     kubectl create -f - > /dev/null
   wait_for kubectl wait --for=condition=Ready node/cp1
+}
+
+# The clusters of the next three steps have one member, because each start is expensive under emulation.
+shop() { kubectl -n shop "$@"; }
+shop_helm() { helm -n shop "$@" "--timeout=${patience}s" &>> manual.log; }
+shop_etcdctl() { shop exec shop-etcd-0 -- etcdctl "$@"; }
+expect_no_cluster() {
+  wait_for prints 'waiting for a cluster' shop logs shop-etcd-0
+  expect false "$(shop get pod shop-etcd-0 -o 'jsonpath={.status.containerStatuses[0].ready}')"
+}
+
+initialize_automatically() {
+  jq '.image = "registry.example/quorate:VERSION" | .replicas = 1' "$checkout/.ci/drills/chart-values.json" > values.yaml
+  manual Install 1 'create namespace\|secret'
+  manual 'Initialize automatically' 1 '^helm' "--timeout=${patience}s"
+  k exec etcd-0 -- etcdctl put key value > /dev/null
+  helm -n quorate uninstall etcd --wait "--timeout=${patience}s" &>> manual.log
+  kubectl delete namespace quorate > /dev/null
+  rm cluster.secret
+}
+
+initialize_as_a_dependency() {
+  mkdir -p shop/charts
+  echo '{apiVersion: v2, name: shop, version: 1.0.0}' > shop/Chart.yaml
+  block deploy/kubernetes.md 'As a dependency of your chart' > shop/values.yaml
+  helm package deploy/helm/quorate --destination shop/charts &>> manual.log
+  jq '{quorate: (del(.image) | .replicas = 1 | .tls.enabled = false)}' "$checkout/.ci/drills/chart-values.json" > shop.json
+  kubectl create namespace shop > /dev/null
+  kubectl label namespace shop pod-security.kubernetes.io/enforce=restricted > /dev/null
+  shop_helm install shop ./shop -f shop.json --wait --wait-for-jobs
+  shop_etcdctl put key value > /dev/null
+  shop delete pod shop-etcd-0 > /dev/null
+  wait_for prints value shop_etcdctl get key
+}
+
+lose_all_volumes_then_upgrade_and_roll_back() {
+  shop delete pvc/data-shop-etcd-0 pod/shop-etcd-0 > /dev/null
+  expect_no_cluster
+  shop_helm upgrade shop ./shop -f shop.json
+  expect '' "$(shop get jobs -o name)"
+  shop_helm rollback shop 1
+  shop wait "--timeout=${patience}s" --for=condition=Complete job --all > /dev/null
+  prints Usage: shop logs -l app.kubernetes.io/name=shop-etcd-init --tail=-1 || fail "the rollback has run cluster init"
+  expect_no_cluster
+  shop_helm uninstall shop --wait
+  kubectl delete namespace shop > /dev/null
 }
 
 install_the_previous_release() {
@@ -165,10 +211,13 @@ roll_back_across_the_restore() {
 }
 
 drill() {
+  local all='initialize_automatically initialize_as_a_dependency lose_all_volumes_then_upgrade_and_roll_back
+    install_the_previous_release upgrade scale_to_five_and_back lose_a_volume rotate_the_secret back_up_and_restore
+    roll_back_across_the_restore retire_the_old_CAs survive_a_burst'
   cd "$work" || exit
   ln -s "$checkout/deploy" .
-  for part in start_kubernetes install_the_previous_release upgrade scale_to_five_and_back lose_a_volume rotate_the_secret \
-    back_up_and_restore roll_back_across_the_restore retire_the_old_CAs survive_a_burst; do
+  touch acknowledged
+  for part in start_kubernetes ${QUORATE_CHART_STEPS:-$all}; do
     step "${part//_/ }"
     $part
   done

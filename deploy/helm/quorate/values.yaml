@@ -12,6 +12,10 @@ imagePullSecrets: []
 # Remove members with etcdctl before you lower this. 0 stops the cluster and keeps its data.
 replicas: 3
 
+# Lets "helm install" create an empty cluster, so that --wait works. Upgrades and rollbacks never do. With Argo CD or another tool
+# that uses "helm template", turn it off after the first sync; see "Initialize automatically" in deploy/kubernetes.md.
+initialize: false
+
 # The volume of each member. Kubernetes does not let you change these two later.
 storage:
   size: 10Gi
@@ -56,7 +60,7 @@ spread: even
 # More constraints for the members. Their label app.kubernetes.io/name is NAME.
 topologySpreadConstraints: []
 
-# These apply to all pods: the members, the backup and the rescue pod.
+# These apply to all pods: the members, the backup, the rescue pod and the Job of "initialize".
 nodeSelector: {}
 nodeAffinity: {}
 tolerations: []

@@ -37,7 +37,7 @@ public sealed class ChartNameTests : IDisposable
         string[] values =
         [
             "image=quorate", "backup.enabled=true", "rescue.enabled=true", "monitoring.enabled=true",
-            "monitoring.rules.alerts=job=\"etcd\"",
+            "monitoring.rules.alerts=job=\"etcd\"", "initialize=true",
         ];
         string yaml = await HelmAsync(["template", release, chart, .. values.Select(value => $"--set={prefix}{value}")]);
         return [.. yaml.Split('\n').Where(line => !line.StartsWith("# Source:", StringComparison.Ordinal))];

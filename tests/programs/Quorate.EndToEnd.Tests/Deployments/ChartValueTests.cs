@@ -13,7 +13,7 @@ public sealed class ChartValueTests
         + "nodeAffinity.preferredDuringSchedulingIgnoredDuringExecution[0].weight=7,"
         + "podSecurityContext.runAsUser=1000680000,securityContext.readOnlyRootFilesystem=false";
 
-    public static TheoryData<string> Templates => ["statefulset", "backup", "rescue"];
+    public static TheoryData<string> Templates => ["statefulset", "backup", "rescue", "initialize"];
 
     [Theory]
     [MemberData(nameof(Templates))]
@@ -67,5 +67,5 @@ public sealed class ChartValueTests
         $"{(await RenderAsync(template, "podSecurityContext=null,securityContext=null,openShift=null,service=null")).Template}");
 
     private static Task<PodManifest> RenderAsync(string template, string values) =>
-        PodManifest.RenderAsync("", template, $"backup.enabled=true,rescue.enabled=true,{values}");
+        PodManifest.RenderAsync("", template, $"backup.enabled=true,rescue.enabled=true,initialize=true,{values}");
 }

@@ -7,7 +7,7 @@ namespace Quorate.EndToEnd.Tests.Deployments;
 /// system, and gets a new IP address at each start. Host names are resolved only through a private hosts file, which the test
 /// updates explicitly.
 /// </summary>
-internal sealed class Containers(NamespaceNetwork network, string folder) : IAsyncDisposable
+internal sealed class Containers(NamespaceNetwork network, Host jobHost, string folder) : IAsyncDisposable
 {
     /// <summary>
     /// A shell script that sets up a container and runs a command in it. Its arguments are, in order: the folder that contains
@@ -48,7 +48,8 @@ internal sealed class Containers(NamespaceNetwork network, string folder) : IAsy
     {
         Needs.Require(NamespaceNetwork.IsPossible, "namespaces can only be made by root");
         await File.WriteAllTextAsync($"{folder}/nsswitch.conf", "hosts: files\n");
-        var containers = new Containers(await NamespaceNetwork.CreateAsync(), folder);
+        NamespaceNetwork network = await NamespaceNetwork.CreateAsync();
+        var containers = new Containers(network, await network.AddHostAsync("192.168.10.10"), folder);
         containers.PublishNames();
         return containers;
     }
@@ -66,6 +67,14 @@ internal sealed class Containers(NamespaceNetwork network, string folder) : IAsy
         }
 
         _running.Add(spec.Name, (spec, host, RunningProgram.Start("ip", Inside(spec, host, spec.Command), null, spec.Variables)));
+    }
+
+    /// <summary>Runs a container that must succeed, such as that of a Job, and returns its output. It has no DNS name.</summary>
+    public async Task<string> RunAsync(ContainerSpec spec)
+    {
+        await using var program = RunningProgram.Start("ip", Inside(spec, jobHost, spec.Command), null, spec.Variables);
+        Assert.True(await program.ExitAsync(seconds: 300) == 0, $"{program.Output}\n{Output}");
+        return program.Output;
     }
 
     /// <summary>Kills a container. Its DNS names resolve to its old address until the next <see cref="PublishNames"/>.</summary>

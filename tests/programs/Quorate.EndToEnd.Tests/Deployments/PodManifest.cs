@@ -4,12 +4,17 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Deployments;
 
-/// <summary>Creates containers from a StatefulSet or a Pod of the Helm chart, as Kubernetes would.</summary>
+/// <summary>Creates containers from a StatefulSet, a Job or a Pod of the Helm chart, as Kubernetes would.</summary>
 /// <param name="folder">Contains a subfolder for each Secret. This class adds a subfolder for each volume claim.</param>
 internal sealed class PodManifest(JsonNode manifest, string folder)
 {
     /// <summary>The Kubernetes namespace that deploy/kubernetes.md uses.</summary>
     public const string Namespace = "quorate";
+
+    /// <summary>The ConfigMaps of the namespace, from which variables may take their values.</summary>
+    public JsonNode? ConfigMaps { get; init; }
+
+    public string Name => $"{manifest["metadata"]!["name"]}";
 
     public int Replicas => (int)manifest["spec"]!["replicas"]!;
 
@@ -42,13 +47,15 @@ internal sealed class PodManifest(JsonNode manifest, string folder)
     /// <param name="ordinal">Null for a pod outside a StatefulSet.</param>
     public ContainerSpec Pod(int? ordinal = null)
     {
-        string name = $"{manifest["metadata"]!["name"]}-{ordinal}".TrimEnd('-');
+        string name = $"{Name}-{ordinal}".TrimEnd('-');
         string service = $"{manifest["spec"]!["serviceName"] ?? name}.{Namespace}.svc";
         Dictionary<string, string> variables = DeployFolder.ImageVariables();
         foreach (JsonNode? variable in Container["env"]!.AsArray())
         {
-            variables[$"{variable!["name"]}"] = (string?)variable["valueFrom"]?["fieldRef"]!["fieldPath"] switch
+            variables[$"{variable!["name"]}"] = (string?)variable["valueFrom"]?["fieldRef"]?["fieldPath"] switch
             {
+                null when variable["valueFrom"]?["configMapKeyRef"] is { } source => $"{ConfigMaps!.AsArray()
+                    .Single(map => $"{map!["metadata"]!["name"]}" == $"{source["name"]}")!["data"]![$"{source["key"]}"]}",
                 null => Expand(variable["value"], variables),
                 "metadata.name" => name,
                 "metadata.namespace" => Namespace,
@@ -57,10 +64,10 @@ internal sealed class PodManifest(JsonNode manifest, string folder)
         }
 
         // A reverse DNS lookup returns the first name in this list. The other names imitate the DNS search domains of a pod.
-        string forClients = $"{manifest["metadata"]!["name"]}-client.{Namespace}.svc";
+        string forClients = $"{Name}-client.{Namespace}.svc";
         return new ContainerSpec(name, [$"{name}.{service}.cluster.local", $"{name}.{service}", service, forClients],
             [.. Container["command"]!.AsArray().Select(word => Expand(word, variables))], variables,
-            Container["volumeMounts"]!.AsArray().ToDictionary(mount => $"{mount!["mountPath"]}", mount =>
+            (Container["volumeMounts"]?.AsArray() ?? []).ToDictionary(mount => $"{mount!["mountPath"]}", mount =>
                 $"{folder}/{SourceOf(Named(PodSpec["volumes"], mount!["name"])) ?? $"{mount["name"]}-{name}"}"));
     }
 
@@ -68,7 +75,7 @@ internal sealed class PodManifest(JsonNode manifest, string folder)
         volume?["secret"]?["secretName"] ?? volume?["persistentVolumeClaim"]?["claimName"];
 
     private static JsonNode? Named(JsonNode? list, JsonNode? name) =>
-        list!.AsArray().SingleOrDefault(each => $"{each!["name"]}" == $"{name}");
+        list?.AsArray().SingleOrDefault(each => $"{each!["name"]}" == $"{name}");
 
     private static string Expand(JsonNode? text, Dictionary<string, string> variables) => variables.Aggregate($"{text}",
         (expanded, variable) => expanded.Replace($"$({variable.Key})", variable.Value, StringComparison.Ordinal));
