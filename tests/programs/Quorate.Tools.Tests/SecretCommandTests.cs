@@ -280,6 +280,20 @@ public sealed class SecretCommandTests : IDisposable
         }
     }
 
+    [Fact]
+    public async Task Cluster_init_writes_the_profile_even_if_its_time_runs_out_before_all_voters_have_joined()
+    {
+        await using EtcdServer server = await StartAsync();
+        string init = $"cluster init --cluster-secret=~/s --endpoints={server.ClientUrls[0]} --profile-out=~/admin --wait=0s";
+        (int Code, string Output, string Error) last = default;
+
+        await Eventually.HoldsAsync(async () => (last = await RunAsync($"{init} --size=3")).Error.Contains("1 of 3 voters"),
+            () => $"{last}");
+
+        Assert.Equal(1, last.Code);
+        await SucceedsAsync("--profile=~/admin member list");
+    }
+
     private async Task<EtcdServer> StartAsync()
     {
         await SucceedsAsync("cluster secret new ~/s");

@@ -43,6 +43,9 @@ internal sealed class ClusterInitCommand(CtlContext context) : IAsyncDisposable
     private EtcdClient? _client;
     private bool _hasSeenCluster;
 
+    /// <summary>The client URLs of the voters in the last member list.</summary>
+    private string[] _voterUrls = [];
+
     /// <summary>
     /// How many voters the new cluster will have, according to the member that has agreed to this command's request to found it.
     /// It is 0 until then, and stays 0 if the cluster exists already.
@@ -76,10 +79,15 @@ internal sealed class ClusterInitCommand(CtlContext context) : IAsyncDisposable
         {
             if (Stopwatch.GetElapsedTime(start) >= context.Flags.Get(s_wait))
             {
-                string state = command._voters > 0 || command._hasSeenCluster
-                    ? "a member has initialized the cluster, and the others are still joining it"
-                    : "no cluster was initialized";
-                throw new CommandException(ExitCodes.Error, $"{state}: {reason}");
+                if (command._voters == 0 && !command._hasSeenCluster)
+                {
+                    throw new CommandException(ExitCodes.Error, $"no cluster was initialized: {reason}");
+                }
+
+                // The operator needs the profile to see why members are missing. It lists those too, since a later run keeps it.
+                await command.WriteProfileAsync([.. command._voterUrls, .. command._joinUrls]).ConfigureAwait(false);
+                throw new CommandException(ExitCodes.Error,
+                    $"a member has initialized the cluster, and the others are still joining it: {reason}");
             }
 
             if (shown.Add(reason))
@@ -134,6 +142,7 @@ internal sealed class ClusterInitCommand(CtlContext context) : IAsyncDisposable
         }
 
         _hasSeenCluster = true;
+        _voterUrls = [.. listed.Members.Where(member => !member.IsLearner).SelectMany(member => member.ClientURLs)];
         string[] voters = [.. listed.Members.Where(member => !member.IsLearner).Select(member => member.Name).Order()];
 
         // The founder tells the expected number of voters only to the command that asked it to found the cluster. A run that has
@@ -152,16 +161,18 @@ internal sealed class ClusterInitCommand(CtlContext context) : IAsyncDisposable
             () => printer.Line($"Cluster {listed.Header.ClusterId:x} {(_voters > 0 ? "initialized" : "already exists")}; "
                 + $"its voters are {string.Join(", ", voters)}"),
             json => json.Object(() => json.Header("header", listed.Header, context.IsHex)));
+        await WriteProfileAsync(_voterUrls).ConfigureAwait(false);
+        return null;
+    }
+
+    private async Task WriteProfileAsync(string[] members)
+    {
         if (context.Secret is { } secret && context.Flags.Get(s_profileOut) is { Length: > 0 } path)
         {
-            IEnumerable<string> announced = listed.Members.Where(member => !member.IsLearner)
-                .SelectMany(member => member.ClientURLs).Where(ClientEndpoint.IsHttps);
-            string[] urls = await new HostNameSubstitution().ApplyAsync(announced, [.. context.Endpoints, .. _joinUrls])
-                .ConfigureAwait(false);
-            await Console.Error.WriteLineAsync(WriteProfile(secret.Clients, path, urls)).ConfigureAwait(false);
+            string[] urls = await new HostNameSubstitution()
+                .ApplyAsync(members.Where(ClientEndpoint.IsHttps), [.. context.Endpoints, .. _joinUrls]).ConfigureAwait(false);
+            await Console.Error.WriteLineAsync(WriteProfile(secret.Clients, path, [.. urls.Distinct()])).ConfigureAwait(false);
         }
-
-        return null;
     }
 
     /// <summary>
