@@ -24,9 +24,13 @@ internal sealed class JoinWaitException(string message, string cause, string? re
 
     public string Cause => cause;
 
+    /// <summary>
+    /// A joining member cannot tell a lost quorum from a busy host, its own included, on which its calls time out. So it does not
+    /// advise a recovery, which stops the cluster, and leaves that to the status.
+    /// </summary>
     public string? Remedy => !mayLackQuorum ? remedy
-        : $"{remedy}{(remedy is null ? "" : ", or ")}start the missing members. If most members are gone for good, stop the "
-            + "others, and run `etcdutl recover DATA_DIR...` with their data directories";
+        : $"{remedy}{(remedy is null ? "" : ", or ")}start the missing members. `etcdctl member status` tells whether the "
+            + "cluster has lost its quorum, and how to recover it";
 
     /// <summary>The cause and the remedy as one text for the status output, without the advice about a lost quorum.</summary>
     public string Explanation => remedy is null ? cause : $"{cause}. {char.ToUpperInvariant(remedy[0])}{remedy[1..]}";

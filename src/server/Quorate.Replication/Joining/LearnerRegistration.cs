@@ -38,6 +38,9 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     /// </summary>
     private static readonly TimeSpan s_doubtTime = TimeSpan.FromMinutes(1);
 
+    /// <summary>A member that waits for its turn gives advice only once the same learners have been ahead this long.</summary>
+    private static readonly TimeSpan s_turnTime = TimeSpan.FromSeconds(30);
+
     private readonly MemberSettingsCheck _preflight = new(settings, options, network);
     private readonly OwnLearnerTracker _claim = new(options);
     private readonly SpareOfferSender? _candidacy = settings.Voters > 0 ? new(settings, options, network, transport) : null;
@@ -49,6 +52,7 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     /// </summary>
     private bool _mayShareName;
     private long? _doubtedSince;
+    private (ulong[] Ids, long Since) _ahead = ([], 0);
 
     /// <summary>
     /// A member id whose data this process has discarded; 0 for none. It is never taken again, even if the cluster still lists it
@@ -344,14 +348,27 @@ internal sealed class LearnerRegistration(JoinSettings settings, MemberOptions o
     private void CheckTurn(MemberListing listing)
     {
         ClusterMember[] learners = [.. listing.Members.Where(member => member.IsLearner && !HasOwnUrl(member))];
-        if (learners.Length >= Math.Max(options.MaxLearners, 1))
+        if (learners.Length < Math.Max(options.MaxLearners, 1))
         {
-            throw new JoinWaitException(
-                $"waiting to join, because the learners use up this member's --max-learners={options.MaxLearners}",
-                string.Join("; ", learners.Select(learner => $"{learner.Label} is a learner")),
-                "if this persists, give this member the --max-learners of the others, which must be above the number of "
-                + "replicas. `etcdctl member status` names any learner that is to be promoted or removed");
+            return;
         }
+
+        ulong[] ids = [.. learners.Select(learner => learner.Id).Order()];
+        if (!ids.SequenceEqual(_ahead.Ids))
+        {
+            _ahead = (ids, options.Time.GetTimestamp());
+        }
+
+        string cause = string.Join("; ", learners.Select(learner => $"{learner.Label} is a learner"));
+        if (options.Time.GetElapsedTime(_ahead.Since) < s_turnTime)
+        {
+            throw new JoinWaitException("waiting for this member's turn to join", cause);
+        }
+
+        throw new JoinWaitException(
+            $"waiting to join, because the learners use up this member's --max-learners={options.MaxLearners}", cause,
+            "if this persists, give this member the --max-learners of the others, which must be above the number of "
+            + "replicas. `etcdctl member status` names any learner that is to be promoted or removed");
     }
 
     /// <summary>

@@ -314,7 +314,7 @@ public sealed class HandoverTests
         _cluster.Wait(_joining.Start(_cluster[1]));
         AddSpare("d");
         _cluster.RunFor(s_patience);
-        Assert.DoesNotContain(_cluster[3].Lines, line => line.Contains("etcdutl recover", StringComparison.Ordinal));
+        Assert.DoesNotContain(_cluster[3].Lines, line => line.Contains("has lost its quorum", StringComparison.Ordinal));
 
         string[] command = _cluster[1].Running.Findings.All.Single(each => each.Kind == ConcernKind.JoinWaits)
             .Text.Split('`')[1].Split(' ', '=');

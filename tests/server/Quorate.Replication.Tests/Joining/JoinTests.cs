@@ -164,14 +164,15 @@ public sealed class JoinTests
         Assert.Equal([former], _cluster[0].Running.Cluster.Removed);
     }
 
-    /// <summary>Also checks that the member logs advice on how to recover the cluster.</summary>
+    /// <summary>Also checks that the member leaves the advice to recover to the status, which has more evidence.</summary>
     [Fact]
     public void A_member_that_lost_its_data_waits_to_rejoin_while_the_cluster_has_no_quorum()
     {
         _cluster[1].Crash();
         _cluster[2].Wipe();
 
-        Task<Member> start = AssertWaits(_cluster[2], "etcdutl recover");
+        Task<Member> start = AssertWaits(_cluster[2], "`etcdctl member status` tells whether the cluster has lost its quorum");
+        Assert.DoesNotContain(_cluster[2].Lines, line => line.Contains("etcdutl recover", StringComparison.Ordinal));
 
         _cluster[1].Start();
         _joining.Finish(_cluster[2], start);
@@ -350,7 +351,7 @@ public sealed class JoinTests
         _cluster.RunFor(s_long);
 
         Assert.True(returned.WasRemoved);
-        Assert.DoesNotContain(_cluster[0].Lines, line => line.Contains("etcdutl recover", StringComparison.Ordinal));
+        Assert.DoesNotContain(_cluster[0].Lines, line => line.Contains("has lost its quorum", StringComparison.Ordinal));
     }
 
     [Fact]

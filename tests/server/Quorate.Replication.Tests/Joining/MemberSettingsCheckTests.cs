@@ -174,7 +174,15 @@ public sealed class MemberSettingsCheckTests
         AddLearner("http://absent:2380");
         _cluster[2].Wipe();
 
-        AssertWaits(_cluster[2], "the learners use up this member's --max-learners=1");
+        AssertWaits(_cluster[2], "waiting for this member's turn to join");
+
+        // A learner that has not been there for long may be joining too, as after "cluster init".
+        Assert.DoesNotContain(_cluster[2].Lines, line => line.Contains("--max-learners", StringComparison.Ordinal));
+        Assert.Null(_joining[_cluster[2]].Founder.Describe().Problem);
+        _cluster.RunFor(s_long);
+        Assert.Contains(_cluster[2].Lines, line => line.Contains("use up this member's --max-learners=1"));
+        Assert.Contains("--max-learners", _joining[_cluster[2]].Founder.Describe().Problem);
+        Assert.Empty(_joining.Requests);
     }
 
     [Fact]
