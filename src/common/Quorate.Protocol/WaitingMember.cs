@@ -28,7 +28,7 @@ internal sealed partial record WaitingMember(string Name, string Run, IReadOnlyL
     public string? Problem { get; init; }
 
     /// <summary>
-    /// Describes data in sibling directories of the member's data directory, which a new cluster would fence off (bar from use),
+    /// Describes data near the member's data directory, which a new cluster would ignore or fence off (bar from use),
     /// and the remedy; null if there is none. Unlike an <c>Obstacle</c>, such data does not prevent a recovery.
     /// </summary>
     public string? OtherData { get; init; }

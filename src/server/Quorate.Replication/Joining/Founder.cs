@@ -153,7 +153,8 @@ internal sealed class Founder(JoinSettings settings, MemberOptions options, IJoi
     /// <inheritdoc cref="IWaitingPorts.WaitAsync"/>
     public Task AnswerProbesAsync(bool isSpare) => settings.Ports?.WaitAsync(this, isSpare) ?? Task.CompletedTask;
 
-    public string? FindOtherData() => options.FencesSiblings ? new SiblingDirectoryGuard(options).DescribeData() : null;
+    public string? FindOtherData() => new NearbyData(options).FindRefusal()?.Explanation
+        ?? (options.FencesSiblings ? new SiblingDirectoryGuard(options).DescribeData() : null);
 
     public string? FindCallers() => network.CalledIds.Count > 0 ? "is called by the members of a cluster" : null;
 

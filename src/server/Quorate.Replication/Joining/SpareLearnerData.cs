@@ -1,4 +1,5 @@
 using Quorate.Replication.Membership;
+using Quorate.Replication.Starting;
 using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Joining;
@@ -11,7 +12,7 @@ namespace Quorate.Replication.Joining;
 internal sealed class SpareLearnerData(IFileSystem files, string dataDirectory, string logDirectory)
 {
     /// <summary>The folder beside <c>member</c> that holds the data which was last set aside, as a data directory.</summary>
-    public const string AsideFolder = "former-member";
+    public const string AsideFolder = NearbyData.AsideFolder;
 
     private const string Discarded = "discarded";
     private const string Moving = "set-aside";

@@ -71,6 +71,11 @@ internal sealed class MemberStart(MemberOptions given, IPeerTransport transport,
     /// </remarks>
     private async Task<MemberParts> StartEmptyAsync(CancellationToken cancellation)
     {
+        if (joiner is null && KindByFlags == StartKind.Found && new NearbyData(_settings).FindRefusal() is { } refusal)
+        {
+            throw refusal;
+        }
+
         // With --join, the hosts come first: a disk may still be mounted, so the directory stays untouched during that wait.
         JoinResult? joined = joiner is null ? null : await joiner.WaitForClusterAsync(cancellation).ConfigureAwait(false);
         Version version = joined?.Version ?? _settings.CompatVersion;

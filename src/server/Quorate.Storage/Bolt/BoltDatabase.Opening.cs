@@ -34,7 +34,7 @@ internal sealed unsafe partial class BoltDatabase
 
                 database._unfoundCount = database._meta.FreeCount;
             }
-            else
+            else if (options is not { ReadOnly: true, SkipsFullCheck: true })
             {
                 database.FindFreePages();
             }

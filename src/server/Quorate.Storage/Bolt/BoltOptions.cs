@@ -6,6 +6,9 @@ internal sealed record BoltOptions
     /// <summary>Opens the database for reading only. The file is not locked, and nothing is written to it.</summary>
     public bool ReadOnly { get; init; }
 
+    /// <summary>With <see cref="ReadOnly"/>: checks only the pages that are read, for a quick look into a large file.</summary>
+    public bool SkipsFullCheck { get; init; }
+
     /// <summary>
     /// The address space to reserve for the file, in bytes; less if the process may not have so much, or if the system cannot map
     /// more than the file's length. If the file grows beyond it, the file is mapped again.

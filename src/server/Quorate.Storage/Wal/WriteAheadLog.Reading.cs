@@ -83,6 +83,25 @@ internal sealed partial class WriteAheadLog
         return new WalContents(reading.Metadata!, reading.State, reading.Entries, false);
     }
 
+    /// <summary>Reads only the metadata, with which each segment begins. It does not change or lock the log.</summary>
+    public static byte[] ReadMetadata(IFileSystem files, string directory)
+    {
+        foreach (string name in files.List(directory).Where(name => WalSegmentName.TryParse(name, out _)).TakeLast(1))
+        {
+            using IFile file = files.Open($"{directory}/{name}", OpenMode.Read);
+            var reader = new WalSegmentReader(file, isLast: true, checksum: 0);
+            while (reader.TryRead(out WalRecordType type, out ReadOnlyMemory<byte> data))
+            {
+                if (type == WalRecordType.Metadata)
+                {
+                    return data.ToArray();
+                }
+            }
+        }
+
+        throw new WalException($"wal: no metadata: {directory}");
+    }
+
     /// <summary>
     /// Reads a damaged log without changing it, and skips the records whose checksums are wrong. Returns the entries after an
     /// index up to the first one that is lost. The member's last votes and entries may be missing, so it must never continue in
