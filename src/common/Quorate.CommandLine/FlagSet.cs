@@ -148,7 +148,7 @@ internal sealed class FlagSet
     {
         string[] parts = argument[2..].Split('=', 2);
         Flag flag = _flags.GetValueOrDefault(parts[0]) ?? FindSynonym(parts[0])
-            ?? throw new CommandException(ExitCodes.Error, $"unknown flag: --{parts[0]}");
+            ?? throw new CommandException(ExitCodes.Error, $"unknown flag: --{parts[0]}{SuggestFor(parts[0])}");
         string value = parts switch
         {
             [_, var given] => given,
@@ -161,6 +161,25 @@ internal sealed class FlagSet
     /// <summary>etcd's commands have --rev, and some of Quorate's have --revision. Each takes the other spelling too.</summary>
     private Flag? FindSynonym(string name) =>
         name is "rev" or "revision" ? _flags.GetValueOrDefault("rev") ?? _flags.GetValueOrDefault("revision") : null;
+
+    /// <summary>
+    /// Returns a further line for the error about an unknown flag, or nothing. Tutorials still have the flags of the etcdctl for
+    /// the v2 API, and people copy the TLS flags of the server.
+    /// </summary>
+    private string SuggestFor(string unknown)
+    {
+        string meant = unknown switch
+        {
+            "ca-file" or "trusted-ca-file" => "cacert",
+            "cert-file" => "cert",
+            "key-file" => "key",
+            "endpoint" or "peers" => "endpoints",
+            "username" => "user",
+            "output" => "write-out",
+            _ => "",
+        };
+        return _flags.ContainsKey(meant) ? $"\nWrite --{meant} instead." : "";
+    }
 
     private void ParseShort(string argument, IReadOnlyList<string> arguments, ref int index)
     {

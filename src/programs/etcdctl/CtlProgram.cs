@@ -186,9 +186,9 @@ internal static class CtlProgram
     }
 
     /// <summary>
-    /// Sets flags from the ETCDCTL_ variables. If a flag is also on the command line, Go's etcdctl fails, and so does this
-    /// method, by returning false. A flag that only Quorate has overrides its variable instead. The "cluster" commands work on
-    /// the secret itself, so they read its variable even beside --profile.
+    /// Sets flags from the ETCDCTL_ variables. Returns false if a flag has another value on the command line, because Go's
+    /// etcdctl fails then. A flag that only Quorate has overrides its variable instead. The "cluster" commands work on the secret
+    /// itself, so they read its variable even beside --profile.
     /// </summary>
     private static bool ReadEnvironment(FlagSet flags, IReadOnlyDictionary<string, string> environment, CtlCommand command)
     {
@@ -209,7 +209,7 @@ internal static class CtlProgram
                 // The value is left out, because the name may be a misspelling of ETCDCTL_PASSWORD.
                 Warn("warn", "unrecognized environment variable", variable);
             }
-            else if (flags.IsSet(flag) && !ConnectionFlags.OnlyInQuorate.Contains(flag))
+            else if (flags.IsSet(flag) && !ConnectionFlags.OnlyInQuorate.Contains(flag) && flags.Text(flag.Name) != value)
             {
                 Warn("fatal", "conflicting environment variable is shadowed by corresponding command-line flag "
                     + "(either unset environment variable or disable flag))", variable);

@@ -203,7 +203,7 @@ public sealed class OutputTests : IAsyncLifetime
         Assert.Equal((0, "bar\n", ""), await RunAsync("get foo --print-value-only", environment: ("ETCDCTL_WRITE_OUT", "")));
         (_, string output, _) = await RunAsync("get nokey", environment: ("ETCDCTL_WRITE_OUT", "json"));
         Assert.StartsWith("{\"header\"", output, StringComparison.Ordinal);
-        (int code, output, string error) = await RunAsync("get foo -w json", environment: ("ETCDCTL_WRITE_OUT", "json"));
+        (int code, output, string error) = await RunAsync("get foo -w json", environment: ("ETCDCTL_WRITE_OUT", "table"));
         Assert.Equal((1, ""), (code, output));
         Assert.Contains("\"level\":\"fatal\"", error, StringComparison.Ordinal);
         (code, output, error) = await RunAsync("get foo", environment: ("ETCDCTL_FOO", "1"));
@@ -266,6 +266,20 @@ public sealed class OutputTests : IAsyncLifetime
         await RunAsync("txn", $"lease(\"k\") = \"{hex}\"\nlease(\"k\") = \"{number}\"\n\n\n\n");
         Assert.Equal([asHex, asNumber], Assert.Single(_etcd.Transactions).Compare.Select(compare => compare.Lease));
     }
+
+    [Theory]
+    [InlineData("true", 0)]
+    [InlineData("false", 1)]
+    public async Task A_flag_conflicts_with_its_variable_only_if_their_values_differ(string value, int code) =>
+        Assert.Equal(code, (await RunAsync("get foo --hex", environment:
+            [("ETCDCTL_HEX", value), ("ETCDCTL_ENDPOINTS", _server.Endpoint)])).Code);
+
+    [Theory]
+    [InlineData("--ca-file ca.crt member list", "--ca-file\nWrite --cacert instead.\n")]
+    [InlineData("member list --cert-file=a", "--cert-file\nWrite --cert instead.\n")]
+    [InlineData("member list --key-file=a", "--key-file\nWrite --key instead.\n")]
+    public async Task The_old_name_of_a_flag_gets_the_new_one(string line, string text) =>
+        Assert.StartsWith($"Error: unknown flag: {text}", (await RunAsync(line)).Error);
 
     [Fact]
     public async Task The_debug_flag_makes_etcdctl_print_its_global_flags_as_environment_variables()

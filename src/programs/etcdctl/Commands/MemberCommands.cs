@@ -63,9 +63,7 @@ internal static class MemberCommands
 
         if (context.Arguments.Count > 1)
         {
-            throw CommandException.BadArguments("too many arguments" + string.Concat(context.Arguments
-                .Where(argument => argument.StartsWith("http", StringComparison.OrdinalIgnoreCase))
-                    .Select(argument => $", did you mean --peer-urls={argument}")));
+            throw CommandException.BadArguments($"too many arguments{SuggestPeerUrls(context)}");
         }
 
         string urls = context.Flags.Get(s_peerUrls);
@@ -113,6 +111,11 @@ internal static class MemberCommands
         return ExitCodes.Success;
     }
 
+    /// <summary>Returns the end of an error about too many arguments, which is empty unless one of them is a URL.</summary>
+    private static string SuggestPeerUrls(CtlContext context) => string.Concat(context.Arguments
+        .Where(argument => argument.StartsWith("http", StringComparison.OrdinalIgnoreCase))
+        .Select(argument => $", did you mean --peer-urls={argument}"));
+
     private static Task<int> ReplaceAsync(CtlContext context)
     {
         if (context.Arguments is not [{ Length: > 0 } old])
@@ -153,6 +156,11 @@ internal static class MemberCommands
 
     private static async Task<int> UpdateAsync(CtlContext context)
     {
+        if (context.Arguments.Count > 1)
+        {
+            throw CommandException.BadArguments($"member ID is not provided{SuggestPeerUrls(context)}");
+        }
+
         var member = MemberArgument.Of(context);
         string urls = context.Flags.Get(s_peerUrls);
         if (urls.Length == 0)
@@ -249,12 +257,16 @@ internal static class MemberCommands
         {
             if (GetValidationError(url) is { } problem)
             {
-                throw new CommandException(ExitCodes.Error, problem);
+                throw new CommandException(ExitCodes.Error, problem + SuggestScheme(url));
             }
         }
 
         return parts;
     }
+
+    /// <summary>Returns a further line for the error about a URL that has only a host and a port; otherwise nothing.</summary>
+    private static string SuggestScheme(string url) => !url.Contains('/') && GetValidationError($"http://{url}") is null
+        ? $"\nWrite the URL with its scheme, such as --peer-urls=http://{url} or, if the members use TLS, with https://" : "";
 
     private static string? GetValidationError(string url)
     {

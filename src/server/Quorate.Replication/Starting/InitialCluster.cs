@@ -37,7 +37,11 @@ internal sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<
             }
         }
 
-        throw new BootstrapException($"couldn't find local name \"{name}\" in the initial cluster configuration");
+        throw new BootstrapException($"couldn't find local name \"{name}\" in the initial cluster configuration")
+        {
+            Advice = $"--initial-cluster has the names {string.Join(", ", Members.Select(member => member.Name))}. If this "
+                + $"member is one of them, correct --name. Otherwise add {name}=PEER_URL to that list",
+        };
     }
 
     /// <summary>

@@ -259,6 +259,7 @@ internal static partial class EtcdProgram
         string? remedy = error switch
         {
             BootstrapException refusal => refusal.Advice,
+            OptionsException invalid => invalid.Remedy,
             RaftFatalException { LogLacksEntries: true } => Replacement,
 
             // If the member fails before its start has finished, the same error arrives wrapped in an IOException.
@@ -275,7 +276,7 @@ internal static partial class EtcdProgram
     private static void LogInvalidFlags(EtcdLog log, string[] arguments, OptionsException error)
     {
         LogRunning(log, arguments);
-        log.Warn("failed to verify flags", ("error", error.Message));
+        log.Warn("failed to verify flags", Explain(error.Message, error));
         if (error.ExtraWarning is { } warning)
         {
             log.Warn(warning, ("error", error.Message));

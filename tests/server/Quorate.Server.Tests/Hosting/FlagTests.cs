@@ -138,6 +138,8 @@ public sealed class FlagTests : IDisposable
         else
         {
             Assert.Equal(flag.Variable, Assert.Throws<ShadowedVariableException>(() => With("", argument)).Variable);
+            Assert.Throws<ShadowedVariableException>(() => With($"{valid}0", argument));
+            Assert.Equal(valid, With(valid, argument).Text(flag.Name));
         }
 
         if (invalid is not null)

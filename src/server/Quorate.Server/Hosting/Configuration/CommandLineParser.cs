@@ -33,11 +33,21 @@ internal sealed class CommandLineParser
 
     private static FlagException Undefined(string name) => new($"flag provided but not defined: -{name}");
 
+    /// <param name="before">The last flag, as it was written; null if there is none.</param>
+    private static OptionsException NotAFlag(string argument, string? before) => new($"\"{argument}\" is not a valid flag")
+    {
+        Remedy = before is not null && ServerFlags.ByName.GetValueOrDefault(before.TrimStart('-')) is { Kind: FlagKind.Boolean }
+            && bool.TryParse(argument, out bool value)
+            ? $"write {before}={(value ? "true" : "false")}, without a space"
+            : "write each flag as --name=value, with no space around the equals sign or after a comma",
+    };
+
     private ConfiguredValues ParseAll()
     {
+        string? last = null;
         while (_arguments.TryPeek(out string? argument) && argument is ['-', _, ..])
         {
-            _arguments.Dequeue();
+            last = _arguments.Dequeue();
             if (argument == "--")
             {
                 break;
@@ -54,7 +64,12 @@ internal sealed class CommandLineParser
         }
 
         LegacyEtcdFlag.Apply(_renamed, _result.Values);
-        return _arguments.TryPeek(out string? extra) ? throw new OptionsException($"\"{extra}\" is not a valid flag") : _result;
+        if (_arguments.TryPeek(out string? extra))
+        {
+            throw NotAFlag(extra, last);
+        }
+
+        return _result;
     }
 
     /// <param name="value">The text after the equals sign; null if there is none.</param>

@@ -9,8 +9,8 @@ internal static class EnvironmentVariables
     /// <summary>Adds the values of the variables to those of the command line.</summary>
     /// <exception cref="OptionsException">A value is invalid.</exception>
     /// <exception cref="ShadowedVariableException">
-    /// A variable's flag is also on the command line. This is thrown only for flags that Go etcd has; for Quorate's own, the
-    /// command line wins.
+    /// A variable's flag has another value on the command line. This is thrown only for flags that Go etcd has; for Quorate's
+    /// own, the command line wins.
     /// </exception>
     public static void AddTo(ConfiguredValues configured, IReadOnlyDictionary<string, string> environment)
     {
@@ -43,9 +43,9 @@ internal static class EnvironmentVariables
                 // The value is left out, because the name may be a misspelling of one that takes a password.
                 configured.Warn("unrecognized environment variable", ("environment-variable", variable));
             }
-            else if (configured.Values.ContainsKey(flag.Name))
+            else if (configured.Values.TryGetValue(flag.Name, out string? ofFlag))
             {
-                if (!flag.IsOnlyInQuorate)
+                if (!flag.IsOnlyInQuorate && value != ofFlag)
                 {
                     throw new ShadowedVariableException(variable);
                 }

@@ -1,8 +1,8 @@
 namespace Quorate.Server.Hosting.Configuration;
 
 /// <summary>
-/// A setting that Go etcd has was given both as a flag and as an environment variable. That is an error even if the values are
-/// equal (spec 06 §2).
+/// A setting that Go etcd has was given as a flag and as an environment variable, with different values. Go etcd refuses equal
+/// values too (spec 06 §2).
 /// </summary>
 internal sealed class ShadowedVariableException(string variable) : Exception(
     "conflicting environment variable is shadowed by corresponding command-line flag "

@@ -70,8 +70,14 @@ internal sealed class OptionsValidator(EtcdOptions options, EtcdLog? log = null)
     {
         foreach (EtcdUrl url in flag.Value.Where(url => !url.IsUnix))
         {
-            Require(url.Host == "localhost" || IPAddress.TryParse(url.Host, out _),
-                $"expected IP in URL for binding ({url.Text})", flag);
+            if (url.Host != "localhost" && !IPAddress.TryParse(url.Host, out _))
+            {
+                throw new OptionsException(options.Locate($"expected IP in URL for binding ({url.Text})", [flag]))
+                {
+                    Remedy = $"in --{flag.Name}, write an IP address of this host, or 0.0.0.0 for all of them. "
+                        + "Host names belong in the advertised URLs",
+                };
+            }
         }
     }
 
