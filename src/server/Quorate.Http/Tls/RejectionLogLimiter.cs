@@ -3,9 +3,8 @@ using System.Net;
 namespace Quorate.Http.Tls;
 
 /// <summary>Keeps a caller that is refused for days from filling the log. Thread-safe.</summary>
-internal sealed class RejectionLogLimiter(TimeProvider time)
+internal sealed class RejectionLogLimiter(TimeProvider time, int linesPerMinute = 3)
 {
-    private const int LinesPerMinute = 3;
     private const int MaxCounted = 1024;
 
     private readonly Lock _lock = new();
@@ -13,7 +12,7 @@ internal sealed class RejectionLogLimiter(TimeProvider time)
     private long _start = time.GetTimestamp();
 
     /// <summary>
-    /// Counts a rejected connection. Returns true if the same address, certificate and reason have already occurred three times
+    /// Counts a rejected connection. Returns true if the same address, certificate and reason have already had their lines
     /// in this minute, so that another warning is not needed.
     /// </summary>
     public bool IsRepeated(TlsHandshakeState attempt) =>
@@ -32,7 +31,7 @@ internal sealed class RejectionLogLimiter(TimeProvider time)
                 _start = time.GetTimestamp();
             }
 
-            return (_counts[key] = _counts.GetValueOrDefault(key) + 1) > LinesPerMinute;
+            return (_counts[key] = _counts.GetValueOrDefault(key) + 1) > linesPerMinute;
         }
     }
 }

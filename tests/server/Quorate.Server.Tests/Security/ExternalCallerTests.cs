@@ -1,4 +1,5 @@
 using System.Net;
+using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
 using Quorate.Protocol;
@@ -218,6 +219,26 @@ public sealed class ExternalCallerTests : IAsyncDisposable
         await Assert.ThrowsAsync<RpcException>(
             () => PutAsync(_member.Connect(_member.Company.Issue("blog", "CN=deploy|spiffe://corp/blog")), "deploy"));
         await _member.Server.Log.LineAsync("denied a call with a certificate", "\"name\":\"spiffe://corp/blog\"");
+    }
+
+    [Fact]
+    public async Task The_log_names_each_key_that_a_program_is_denied_but_does_not_grow_without_bound()
+    {
+        await _member.StartAsync();
+        await _member.EnableAuthAsync("ann");
+        GrpcChannel ann = _member.Connect(_member.Company.Issue("ann", "CN=ann"));
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> watch = new Watch.WatchClient(ann).Watch();
+        (ByteString start, ByteString end) = (ByteString.CopyFromUtf8("/jobs/"), ByteString.CopyFromUtf8("/jobs0"));
+
+        await watch.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = start, RangeEnd = end } });
+        await _member.Server.Log.LineAsync("denied a call", """key:\"/jobs/\" range_end:\"/jobs0""");
+        foreach (string key in Enumerable.Repeat("/retried", 40).Concat(Enumerable.Range(0, 200).Select(each => $"/key{each}")))
+        {
+            await AssertFailsAsync(GetAsync(ann, key), "permission denied");
+        }
+
+        await _member.Server.Log.LineAsync("denied a call", "/key9");
+        Assert.InRange(_member.Server.Log.Text.Split("denied a call").Length, 12, 200);
     }
 
     [Fact]

@@ -6,6 +6,8 @@ using Quorate.Http.Callers;
 using Quorate.Http.Tls;
 using Quorate.Protocol;
 using Quorate.Protocol.Transport.Tls;
+using Quorate.Replication.Applying;
+using Quorate.Server.Recording;
 using Member = Quorate.Replication.Running.Member;
 
 namespace Quorate.Server.Api.Calls;
@@ -19,7 +21,12 @@ internal sealed class CertificateRefusalAdvice(Member member, CertificateLogin l
     private const string NotExternal = "only the certificates of external CAs log in by a URI or in JSON; name the CA in "
         + "--external-ca-file or with `etcdctl cluster secret trust`, or use a password";
 
-    private readonly RejectionLogLimiter _repeated = new(member.Options.Time);
+    /// <summary>The most keys of a transaction that one line lists.</summary>
+    private const int MaxKeys = 8;
+
+    // A program that retries one key must not hide its other keys, and one that tries countless keys must not fill the log.
+    private readonly RejectionLogLimiter _ofKeys = new(member.Options.Time, linesPerMinute: 1);
+    private readonly RejectionLogLimiter _ofCaller = new(member.Options.Time, linesPerMinute: 30);
 
     /// <summary>Says why the name in a JSON request's certificate has not logged it in; null if that is not its fault.</summary>
     public string? Explain(HttpContext http, Status status)
@@ -48,8 +55,8 @@ internal sealed class CertificateRefusalAdvice(Member member, CertificateLogin l
         return login.LacksUser(caller.Standing) ? $"there is no user {name}; add one, or use a password" : null;
     }
 
-    /// <summary>Logs the name that was taken from a call's certificate, if the call had no token and was denied.</summary>
-    public void LogIfDenied(ServerCallContext call, string error)
+    /// <summary>Logs the name in a call's certificate and the request's keys, if the call had no token and was denied.</summary>
+    public void LogIfDenied(ServerCallContext call, object? request, string error)
     {
         bool isDenial = EtcdErrors.KindOf(error) is EtcdErrorKind.PermissionDenied or EtcdErrorKind.UserNameEmpty
             || error == ExternalCallerGuard.RefusalText;
@@ -62,11 +69,11 @@ internal sealed class CertificateRefusalAdvice(Member member, CertificateLogin l
         string name = CertifiedName.Of(certificate).Text;
         if (!standing.FollowsEtcd && name.Length > 0)
         {
-            Log(call, "denied a call with a certificate", name, ("error", error));
+            Log(call, request, "denied a call with a certificate", name, ("error", error));
         }
         else if (standing.FollowsEtcd && WouldLogInAsExternal(call, standing, name))
         {
-            Log(call, "a certificate has not logged in as its user", name, ("remedy", NotExternal));
+            Log(call, request, "a certificate has not logged in as its user", name, ("remedy", NotExternal));
         }
     }
 
@@ -86,13 +93,20 @@ internal sealed class CertificateRefusalAdvice(Member member, CertificateLogin l
         return name != standing.Name.Text && !CertificateLogin.IsRelayed(call);
     }
 
-    private void Log(ServerCallContext call, string message, string name, (string Key, object? Value) detail)
+    private void Log(ServerCallContext call, object? request, string message, string name, (string Key, object? Value) detail)
     {
         IPEndPoint? source = (call as ClientCall)?.Caller.EndPoint;
-        if (!_repeated.IsRepeated(source?.Address, name, message))
+        string keys = string.Join(", ", AccessedKeyExtractor.Of(request, result: null).Take(MaxKeys)
+            .Select(access => access.Truncate())
+            .Select(access => ProtobufLogText.Of(new RangeRequest { Key = access.Key, RangeEnd = access.End }).TrimEnd())
+            .Distinct());
+        if (_ofKeys.IsRepeated(source?.Address, $"{name} {keys.GetHashCode(StringComparison.Ordinal)}", message)
+            || _ofCaller.IsRepeated(source?.Address, name, message))
         {
-            member.Options.Log?.Invoke(LogLevel.Warn, message,
-                [("name", name), ("remote-addr", $"{source}"), ("method", call.Method), detail]);
+            return;
         }
+
+        (string, object?)[] fields = [("name", name), ("remote-addr", $"{source}"), ("method", call.Method), detail];
+        member.Options.Log?.Invoke(LogLevel.Warn, message, keys.Length == 0 ? fields : [.. fields, ("keys", keys)]);
     }
 }

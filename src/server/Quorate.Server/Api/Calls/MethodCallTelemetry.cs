@@ -88,7 +88,7 @@ internal sealed class MethodCallTelemetry(IMethod method, MemberMetrics all, Ser
 
         if (status.StatusCode != StatusCode.OK)
         {
-            context.Identity.CertificateAdvice.LogIfDenied(call, status.Detail);
+            context.Identity.CertificateAdvice.LogIfDenied(call, call.Request, status.Detail);
         }
 
         if (IsUnary)

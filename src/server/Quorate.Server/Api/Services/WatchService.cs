@@ -198,7 +198,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         catch (EtcdException error)
         {
             services.Calls.KeepRefusal(ServiceContext.OriginOf(context), request, error);
-            services.Identity.CertificateAdvice.LogIfDenied(context, error.Message);
+            services.Identity.CertificateAdvice.LogIfDenied(context, request, error.Message);
             if (error.Kind == EtcdErrorKind.InvalidAuthToken && stream.Count == 0 && request.StartRevision > 0
                 && _grace.Covers(CallMetadata.ValueOf(context, "user-agent"), CallMetadata.TokenOf(context)))
             {
