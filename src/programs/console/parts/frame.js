@@ -76,14 +76,15 @@ export async function repeat(work, interval, signal) {
     const wasLate = reading.isLate;
     await attempt(reading, work);
     const { error, isLate } = reading;
-    if (isLate && !wasLate && !error) {
-      // A read that suddenly waits for a frozen member returns what the others knew before the wait, when all seemed well.
-      // The page therefore stays marked until a second read has ended.
-      draw();
-      continue;
+    reading.willRetry = Boolean(error) && !error.isRefusedLogin && !error.isDenied;
+
+    // A read that suddenly waits for a frozen member returns what the others knew before the wait, when all seemed well. The page
+    // therefore stays marked until a second read has ended.
+    const isUnconfirmed = isLate && !wasLate && !error;
+    if (!isUnconfirmed) {
+      reading.overdueSince = '';
     }
 
-    Object.assign(reading, { overdueSince: '', willRetry: Boolean(error) && !error.isRefusedLogin && !error.isDenied });
     draw();
     if (error && !reading.willRetry) {
       return;

@@ -84,9 +84,9 @@ export async function lateMembers() {
   const [first] = await Promise.all([hold(), page.evaluate(() => (location.hash = '#/members'))]);
   await page.clock.runFor(3000);
   await banner(page, 'Still waiting').waitFor();
-  const [second] = await Promise.all([hold(), first.continue()]);
+  await first.continue();
   await page.locator('main.stale tbody .good').waitFor();
-  await second.continue();
+  await page.clock.resume();
   await page.locator('main:not(.stale) tbody .good').waitFor();
 }
 
