@@ -26,6 +26,10 @@ internal sealed record MemberOptions
     /// <summary>Whether the operator has written the <see cref="PeerUrls"/> out, so that they are no default or guess.</summary>
     internal bool HasExplicitPeerUrls { get; init; }
 
+    /// <summary>Returns whether one of some peer URLs is known to lead to this member's own host.</summary>
+    internal Func<IReadOnlyList<string>, CancellationToken, Task<bool>> IsOnThisHost { get; init; } =
+        (_, _) => Task.FromResult(false);
+
     public required IReadOnlyList<string> ClientUrls { get; init; }
 
     /// <summary>Names and peer URLs of the initial members, for the first start.</summary>

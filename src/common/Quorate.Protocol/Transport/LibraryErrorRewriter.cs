@@ -8,7 +8,7 @@ namespace Quorate.Protocol.Transport;
 /// </summary>
 internal static class LibraryErrorRewriter
 {
-    public static string? OfServerHandshake(Exception error) =>
+    public static string? OfHandshake(Exception error) =>
         Says(error.GetBaseException(), "frame size") ? "tls: first record does not look like a TLS handshake" : null;
 
     /// <summary>

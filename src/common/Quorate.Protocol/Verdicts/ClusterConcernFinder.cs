@@ -164,6 +164,13 @@ internal static class ClusterConcernFinder
                 + $"fails{error}. {remedy} the peer certificates and the clocks");
         }
 
+        ConcernKind kind = member.Condition == MemberCondition.Unstarted ? ConcernKind.NeverStarted : ConcernKind.MemberDown;
+        string? advice = dial is null ? null : DialAdvice.For(dial.DialFault, member.Id, member.PeerUrls);
+        if (dial?.DialFault is DialFault.WrongScheme or DialFault.CallerRefused)
+        {
+            return new Concern(kind, member.Id, $"{member.Label} is running, but calls to {peers} fail{error}. {advice}");
+        }
+
         string fault = member.Condition switch
         {
             _ when hasOtherData => $"is missing, because a member of another cluster runs at {peers}",
@@ -177,9 +184,12 @@ internal static class ClusterConcernFinder
                 $"does not respond at {string.Join(',', member.ClientUrls)}. If it is down, start it",
             _ => $"is not connected at {peers}{error}. Start it, or repair its network",
         };
-        bool isUnstarted = member.Condition == MemberCondition.Unstarted;
-        var concern = new Concern(isUnstarted ? ConcernKind.NeverStarted : ConcernKind.MemberDown, member.Id,
-            $"{RoleOf(member)} {member.Label} {fault}");
+        if (advice is not null && member.Condition is MemberCondition.Unstarted or MemberCondition.Down)
+        {
+            fault += $". {advice}";
+        }
+
+        var concern = new Concern(kind, member.Id, $"{RoleOf(member)} {member.Label} {fault}");
         string verb = VerbFor(member);
         bool hasSpare = cluster.Members.SelectMany(each => each.Findings)
             .Any(each => each.Kind == ConcernKind.ReplacementPending && each.MemberId == member.Id);
@@ -195,7 +205,8 @@ internal static class ClusterConcernFinder
     /// <summary>Returns the most telling failed call of another member to this one; null if none is reported.</summary>
     private static Contact? DialOf(ClusterVerdict cluster, MemberObservation member) =>
         cluster.Members.SelectMany(each => each.Report.Contacts)
-            .Where(each => each.MemberId == member.Id && each.DialError.Length > 0).MaxBy(each => each.IsTlsRefused);
+            .Where(each => each.MemberId == member.Id && each.DialError.Length > 0)
+            .MaxBy(each => (each.IsTlsRefused, each.DialFault));
 
     private static string RoleOf(MemberObservation member) => member switch
     {

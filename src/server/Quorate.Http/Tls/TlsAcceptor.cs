@@ -216,6 +216,7 @@ internal sealed class TlsAcceptor(TlsFiles tls, TlsPort port, bool checksAddress
         {
             attempt.Refusal = await s_addressRule
                 .GetValidationErrorAsync(certificate, caller.Address, connection.ConnectionClosed).ConfigureAwait(false);
+            attempt.LacksAddress = attempt.Refusal is not null;
         }
 
         if (attempt.Refusal is null)
@@ -275,6 +276,12 @@ internal sealed class TlsAcceptor(TlsFiles tls, TlsPort port, bool checksAddress
         }
 
         fields.Add(("error", attempt.Reason));
+        if (attempt is { LacksAddress: true, Caller: IPEndPoint source })
+        {
+            fields.Add(("remedy", $"the caller's certificate lacks {CertificateNames.Unmapped(source.Address)}, the address from "
+                + "which it calls. Add that address to the certificate. If NAT or a proxy changes the addresses of the members, "
+                + "start this member with `--peer-skip-client-san-verification`"));
+        }
 
         // Port scanners and health checks open and close connections without a handshake, and some listeners refuse HTTP/2 on
         // purpose. Log both cases at debug level only.

@@ -48,6 +48,9 @@ internal sealed class TlsHandshakeState
     /// <summary>The reason why the client is refused; null if there is none so far.</summary>
     public string? Refusal { get; set; }
 
+    /// <summary>Whether the client is refused only because its certificate is not for the address that it calls from.</summary>
+    public bool LacksAddress { get; set; }
+
     /// <summary>Whether the handshake got as far as the check of the client's certificate.</summary>
     public bool IsChecked { get; set; }
 
@@ -104,6 +107,6 @@ internal sealed class TlsHandshakeState
         OpenSslReason.UnsupportedProtocol => "tls: client offered only unsupported versions",
         OpenSslReason.NoPeerCertificate => NoCertificate,
         OpenSslReason.NoSharedCipher => "tls: no cipher suite supported by both client and server",
-        _ => TlsAlert.Of(failure) ?? LibraryErrorRewriter.OfServerHandshake(failure) ?? failure.GetBaseException().Message,
+        _ => TlsAlert.Of(failure) ?? LibraryErrorRewriter.OfHandshake(failure) ?? failure.GetBaseException().Message,
     };
 }

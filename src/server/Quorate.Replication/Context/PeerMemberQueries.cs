@@ -62,6 +62,10 @@ internal static class PeerMemberQueries
         return spare.OrderDescending().Take(Majority.Of(voters.Length)).LastOrDefault();
     }
 
+    /// <summary>Returns the remedy for the last failed request to a peer; null if its cause is unknown.</summary>
+    public static string? AdviseOn(this IPeerTransport transport, ulong peer, IReadOnlyList<string> urls) =>
+        DialAdvice.For(transport.FaultOf(urls), peer, urls);
+
     /// <summary>Waits until one of the tasks has completed, removes it from the list, and returns its result.</summary>
     public static async Task<T> TakeFirstAsync<T>(this List<Task<T>> asked)
     {

@@ -161,7 +161,10 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
                 string.Join("; ", faults),
                 voters.All(voter => voter.PeerUrls.AreOnLoopback()) && network.IsOnOtherHost(listing.Endpoint)
                     ? $"{MemberSettingsCheck.Loopback}: restart the voters with --join and without URLs on localhost"
-                    : "check the firewall and this member's --peer-* certificates");
+                    : voters.Where((_, index) => answers[index] is null)
+                        .Select(voter => transport.AdviseOn(voter.Id, voter.PeerUrls))
+                        .FirstOrDefault(advice => advice is not null)
+                        ?? "check the firewall and this member's --peer-* certificates");
     }
 
     /// <summary>

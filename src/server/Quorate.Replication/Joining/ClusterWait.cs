@@ -119,10 +119,23 @@ internal sealed class ClusterWait(JoinSettings settings, MemberOptions options, 
             return new JoinResult(founded, options.CompatVersion, StartKind.Found);
         }
 
-        string remedy = founder.FindCallers() is null
-            ? "to initialize a new cluster, run `etcdctl cluster init`. If there is one already, "
-            : "members of a cluster call this one, so ";
-        throw new JoinWaitException("waiting for a cluster at the URLs of --join", string.Join("; ", failures),
-            founder.FindOtherData() ?? $"{remedy}check --join", mayLackQuorum: founder.FindOtherData() is null);
+        const string Waiting = "waiting for a cluster at the URLs of --join";
+        string cause = string.Join("; ", failures);
+        if (founder.FindOtherData() is { } otherData)
+        {
+            throw new JoinWaitException(Waiting, cause, otherData);
+        }
+
+        // The callers' cluster may be working, so advice on a lost quorum could lead to a second cluster.
+        if (founder.FindCallers() is not null)
+        {
+            string callers = network.Callers.Count > 0 ? $" from {string.Join(", ", network.Callers)}" : "";
+            throw new JoinWaitException(Waiting, cause, $"members of a cluster call this one{callers}. If that is its cluster, "
+                + "write their client URLs in --join, and restart this member. If --join has them already, read their logs");
+        }
+
+        throw new JoinWaitException(Waiting, cause,
+            "to initialize a new cluster, run `etcdctl cluster init`. If there is one already, check --join",
+            mayLackQuorum: true);
     }
 }

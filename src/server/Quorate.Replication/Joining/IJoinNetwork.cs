@@ -15,6 +15,11 @@ internal interface IJoinNetwork
     /// </summary>
     IReadOnlyCollection<ulong> CalledIds { get; }
 
+    /// <summary>
+    /// The peer URLs that those callers claim to have. Anybody could have called, so they are only shown to the operator.
+    /// </summary>
+    IReadOnlyCollection<string> Callers => [];
+
     /// <summary>Returns an endpoint for each address of a URL, and at least one.</summary>
     Task<IReadOnlyList<JoinEndpoint>> ResolveAsync(string url, CancellationToken cancellation);
 

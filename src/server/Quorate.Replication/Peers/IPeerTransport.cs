@@ -1,3 +1,4 @@
+using Quorate.Protocol.Verdicts;
 using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
 using Quorate.Storage.Bolt;
@@ -13,7 +14,7 @@ internal interface IPeerTransport
     /// <summary>A sentence with the progress of each long copy of a database from or to this member.</summary>
     IEnumerable<string> Transfers { get; }
 
-    /// <summary>How many bytes a member has received so far of the large database that is being copied to it.</summary>
+    /// <summary>How many bytes a member has been sent so far in the latest copy of the database to it.</summary>
     long CopiedBytes(ulong member);
 
     /// <summary>Starts to exchange messages with peers. Received ones go to the handler.</summary>
@@ -68,6 +69,9 @@ internal interface IPeerTransport
     /// Whether the last request to one of these URLs has failed because one side refused the other in the TLS handshake.
     /// </summary>
     bool WasTlsRefused(IReadOnlyList<string> peerUrls);
+
+    /// <summary>What the failure of the last request to one of these URLs says about its cause.</summary>
+    DialFault FaultOf(IReadOnlyList<string> peerUrls) => DialFault.Unknown;
 
     /// <summary>
     /// Tells a member that it is about to be removed, or that it stays after all. Completes when it has sent its clients away, or

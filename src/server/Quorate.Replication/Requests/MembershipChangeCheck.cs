@@ -25,12 +25,17 @@ internal sealed class MembershipChangeCheck(MemberContext local)
     /// </summary>
     public async Task<EtcdException?> CheckAddAsync(ClusterMember member, CancellationToken cancellation)
     {
+        if (_options.StrictReconfigCheck
+            && await new AddedUrlCheck(local).FindRefusalAsync(member, cancellation).ConfigureAwait(false) is { } refusal)
+        {
+            return refusal;
+        }
+
         ClusterView view = local.Cluster;
         EtcdException? Rule(Func<ulong, bool> isUp) =>
             _options.StrictReconfigCheck ? QuorumChangeRules.CheckAdd(view, member.IsLearner, isUp) : null;
         return member.IsLearner ? Refused("add", member.Describe(), Rule(local.IsConnected))
-            : await CheckOwnUrlAsync(view, member, cancellation).ConfigureAwait(false)
-                ?? Refused("add", member.Describe(), Rule(IsConnectedLongEnough))
+            : Refused("add", member.Describe(), Rule(IsConnectedLongEnough))
                 ?? await AskVotersAsync("add", member.Describe(), [local.Id], Rule, cancellation).ConfigureAwait(false);
     }
 
@@ -101,32 +106,6 @@ internal sealed class MembershipChangeCheck(MemberContext local)
         return Refused("add", member.Describe(), _options.StrictReconfigCheck
             ? QuorumChangeRules.CheckAdd(view, change.Type == ConfChangeType.AddLearnerNode, local.IsConnected) : null);
     }
-
-    /// <summary>
-    /// Refuses to add a second voter that could not reach this member, the only voter, at the peer URL that the cluster stores.
-    /// Two voters need each other for a quorum, so the URL could then no longer be corrected.
-    /// </summary>
-    private async Task<EtcdException?> CheckOwnUrlAsync(ClusterView view, ClusterMember added, CancellationToken cancellation) =>
-        _options.StrictReconfigCheck && view.Voters is [var own] && own.Id == local.Id
-        && (IsOnlyLocal(own, added) || await HasLeftAsync(own, cancellation).ConfigureAwait(false))
-            ? new EtcdException(StatusCode.FailedPrecondition, $"etcdserver: the new member could not reach {own.Label}; first "
-                + $"run `etcdctl member update {own.HexId} --peer-urls={string.Join(',', _options.PeerUrls)}`")
-            : null;
-
-    /// <summary>Whether the stored URL is on loopback, and the added member is on another host.</summary>
-    private bool IsOnlyLocal(ClusterMember own, ClusterMember added) =>
-        own.PeerUrls.AreOnLoopback() && !_options.PeerUrls.AreOnLoopback() && !added.PeerUrls.AreOnLoopback()
-        && !added.PeerUrls.Select(HostOf).Intersect(_options.PeerUrls.Select(HostOf)).Any();
-
-    /// <summary>
-    /// Whether this member was moved or restored to another address. That takes two signs. Its flag alone may be outdated after a
-    /// <c>member update</c>, and behind NAT it may be unable to call itself at a URL that works for others.
-    /// </summary>
-    private async Task<bool> HasLeftAsync(ClusterMember own, CancellationToken cancellation) =>
-        _options.HasExplicitPeerUrls && !own.IsAtAnyOf(_options.PeerUrls)
-        && !(await local.AskAsync(own, cancellation).ConfigureAwait(false)).IsOurs;
-
-    private static string HostOf(string url) => url[..Math.Max(url.LastIndexOf(':'), 0)];
 
     /// <summary>
     /// Checks a quorum rule against the voters that answer a request now and have disk space. The state of the connections is not

@@ -96,6 +96,7 @@ internal static class LocalClusterHealth
                 Zone = local.IsConnected(peer.Id) ? "" : local.PeerReports.LastZoneOf(peer.Id),
                 DialError = local.IsConnected(peer.Id) ? ""
                     : string.Concat((local.Transport.LastFailureOf(peer.PeerUrls) ?? "").Take(MaxErrorLength)),
+                DialFault = local.IsConnected(peer.Id) ? DialFault.Unknown : local.Transport.FaultOf(peer.PeerUrls),
                 IsTlsRefused = !local.IsConnected(peer.Id) && local.Transport.WasTlsRefused(peer.PeerUrls),
             }),
         },

@@ -28,6 +28,7 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
     private readonly StorageVersionUpdater _storageVersion = new(local, applier);
     private readonly LeaseExpiry _leases = new(local, applier.ReplicatedState, proposer, reads);
     private readonly LeaderWatchdog _watchdog = new(local);
+    private readonly StuckLearnerCheck _learners = new(local);
     private long _start;
     private long _lastExpiry;
     private long _lastVersionCheck;
@@ -74,6 +75,7 @@ internal sealed class TickTasks(MemberContext local, Applier applier, Proposer p
         }
 
         progress.Tick(node);
+        _learners.Tick(node);
         _watchdog.Tick(node, progress.CommitsTimeOut);
     }
 

@@ -207,6 +207,7 @@ internal sealed class EtcdServerStarter(EtcdOptions flags, EtcdLog log)
         {
             IsEmbedded = _isEmbedded,
             HasExplicitPeerUrls = flags.Clustering.AdvertisePeerUrls.IsSet,
+            IsOnThisHost = LocalAddresses.ContainsAnyAsync,
             LeaseTime = LeaseTime,
             HeapLimit = MemoryShare > 0 ? () => Math.Min(ProcessMemory.Heap, HeapPlan.HeapOf(MemoryShare)) : null,
             Supervisor = supervisor,

@@ -77,6 +77,9 @@ internal sealed class Peer : IAsyncDisposable
     /// <summary>Copies a large database to this peer ahead of a snapshot; null if there is no local database.</summary>
     public PreCopy? PreCopy { get; }
 
+    /// <summary>The bytes sent of the latest database that was posted together with its snapshot.</summary>
+    public long PostedSnapshotBytes { get => Volatile.Read(ref field); set => Volatile.Write(ref field, value); }
+
     /// <inheritdoc cref="IPeerTransport.HonoursProposalTerms"/>
     public bool HonoursProposalTerms => _honoursProposalTerms;
 

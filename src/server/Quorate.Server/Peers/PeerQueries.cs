@@ -1,4 +1,4 @@
-using System.Collections.Concurrent;
+using System.Diagnostics;
 using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
@@ -7,6 +7,7 @@ using System.Text.Json;
 using Quorate.Mvcc;
 using Quorate.Protocol;
 using Quorate.Protocol.Transport;
+using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 using Quorate.Replication.Requests;
@@ -30,21 +31,40 @@ internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
     /// <summary>The time limit for the hash of a whole store.</summary>
     private static readonly TimeSpan s_hashLimit = TimeSpan.FromMinutes(30);
 
-    /// <summary>
-    /// The error of the last request to each peer URL, if it got no response or an unusable one. The next response from that URL
-    /// removes the entry.
-    /// </summary>
-    private readonly ConcurrentDictionary<string, Exception> _failures = new();
-
-    public Exception? LastFailureOf(IReadOnlyList<string> urls) =>
-        urls.Select(url => _failures.GetValueOrDefault(url)).FirstOrDefault(failure => failure is not null);
+    public PeerDialFailures Failures { get; } = new();
 
     /// <param name="asker">The id of this member; null before it has one.</param>
-    public Task<RemoteCluster?> GetClusterAsync(IReadOnlyList<string> urls, ulong? asker, TimeSpan timeout,
+    public async Task<RemoteCluster?> GetClusterAsync(IReadOnlyList<string> urls, ulong? asker, TimeSpan timeout,
         CancellationToken cancellation)
     {
         var query = new Query(HttpMethod.Get, "/members", timeout) { Headers = [(PeerHeaders.ServerFrom, asker?.ToString("x"))] };
-        return AskAsync<RemoteCluster?>(urls, query, ReadCluster, _ => null, cancellation);
+        foreach (string url in urls)
+        {
+            long start = Stopwatch.GetTimestamp();
+            if (await AskAsync<RemoteCluster?>([url], query, ReadCluster, _ => null, cancellation).ConfigureAwait(false)
+                is { } cluster)
+            {
+                return cluster;
+            }
+
+            if (Failures.MayHaveWrongScheme(url) && timeout - Stopwatch.GetElapsedTime(start) is { Ticks: > 0 } rest)
+            {
+                await TryOtherSchemeAsync(url, rest, cancellation).ConfigureAwait(false);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// Finds out whether a server wants the other scheme, as etcdctl does for an endpoint. The request carries nothing about this
+    /// member, and its response serves only the advice.
+    /// </summary>
+    private async Task TryOtherSchemeAsync(string url, TimeSpan timeout, CancellationToken cancellation)
+    {
+        string other = DialAdvice.WithOtherScheme(url);
+        Failures.NoteOtherScheme(url, await AskAsync([other], new Query(HttpMethod.Get, "/version", timeout), (_, _) => true,
+            PeerDialFailures.ShowsTls, cancellation).ConfigureAwait(false));
     }
 
     public Task<PeerVersion?> GetVersionAsync(ClusterMember member, CancellationToken cancellation) =>
@@ -199,7 +219,7 @@ internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
                 using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
                 limit.CancelAfter(query.Limit);
                 using HttpResponseMessage response = await client.SendAsync(request, limit.Token).ConfigureAwait(false);
-                _failures.TryRemove(url, out _);
+                Failures.Remove(url);
                 return read(response, await response.Content.ReadAsByteArrayAsync(cancellation).ConfigureAwait(false));
             }
             catch (Exception error) when (PeerTransport.IsFailure(error)
@@ -207,7 +227,7 @@ internal sealed class PeerQueries(HttpClient client, UnixSocketUrls sockets)
             {
                 cancellation.ThrowIfCancellationRequested();
                 failure = error;
-                _failures[url] = error;
+                Failures.Add(url, error);
             }
         }
 

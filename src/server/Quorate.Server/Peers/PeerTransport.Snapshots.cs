@@ -20,7 +20,8 @@ internal sealed partial class PeerTransport
     /// <summary>Receives the database that a leader copies ahead of a snapshot; null before <see cref="Start"/>.</summary>
     internal SnapshotPreCopyReceiver? Staged { get; private set; }
 
-    public long CopiedBytes(ulong member) => Find(member)?.PreCopy?.CopiedBytes ?? 0;
+    public long CopiedBytes(ulong member) =>
+        Find(member) is { } peer ? Math.Max(peer.PreCopy?.CopiedBytes ?? 0, peer.PostedSnapshotBytes) : 0;
 
     public bool PrepareSnapshot(ulong member) => Find(member)?.PreCopy?.Prepare() ?? true;
 
@@ -39,13 +40,15 @@ internal sealed partial class PeerTransport
     /// Writes a whole database without a pause, because a receiver gives up after a few seconds of silence. There is no limit on
     /// the total time. Instead, one limit applies to each part that is sent, and a last one to the receiver's sync of the file.
     /// </summary>
+    /// <param name="written">Called with the size of each part that the connection has taken.</param>
     internal static async Task WriteCopyAsync(ReadTransactionHold database, Stream body, CancellationTokenSource limit,
-        CancellationToken cancellation)
+        CancellationToken cancellation, Action<int>? written = null)
     {
         foreach (byte[] part in database.ReadParts(1 << 20))
         {
             limit.CancelAfter(PreCopy.Patience);
             await body.WriteAsync(part, cancellation).ConfigureAwait(false);
+            written?.Invoke(part.Length);
         }
 
         limit.CancelAfter(PreCopy.Patience + TimeSpan.FromSeconds(database.Size / SlowestDisk));

@@ -2,7 +2,9 @@ using System.Collections.Concurrent;
 using System.Net;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Mvcc;
+using Quorate.Protocol.Transport;
 using Quorate.Protocol.Transport.Tls;
+using Quorate.Protocol.Verdicts;
 using Quorate.Raft.Messages;
 using Quorate.Replication;
 using Quorate.Replication.Context;
@@ -138,11 +140,13 @@ internal sealed partial class PeerTransport : IPeerTransport
 
     public IReadOnlyList<string>? UrlsOf(ulong id) => Find(id)?.Urls;
 
-    public string? LastFailureOf(IReadOnlyList<string> peerUrls) =>
-        _queries.LastFailureOf(peerUrls) is { } failure ? Describe(failure) : null;
+    public string? LastFailureOf(IReadOnlyList<string> peerUrls) => _queries.Failures.Describe(peerUrls);
+
+    public DialFault FaultOf(IReadOnlyList<string> peerUrls) => _queries.Failures.FaultOf(peerUrls);
 
     public bool WasTlsRefused(IReadOnlyList<string> peerUrls) =>
-        _queries.LastFailureOf(peerUrls) is { } failure && TlsAlert.IsRefusal(failure);
+        _queries.Failures.LastOf(peerUrls) is { } failure && TlsAlert.IsRefusal(failure)
+        && FaultOf(peerUrls) != DialFault.WrongScheme;
 
     public Task<string?> ProbeAsync(IReadOnlyList<string> peerUrls, CancellationToken cancellation) =>
         _queries.ProbeAsync(peerUrls, cancellation);
@@ -243,7 +247,7 @@ internal sealed partial class PeerTransport : IPeerTransport
             return "i/o timeout";
         }
 
-        string cause = TlsAlert.Of(error) ?? error.GetBaseException().Message;
+        string cause = TlsAlert.Of(error) ?? LibraryErrorRewriter.OfHandshake(error) ?? error.GetBaseException().Message;
         return error.Message.Contains(cause, StringComparison.Ordinal) ? error.Message : cause;
     }
 

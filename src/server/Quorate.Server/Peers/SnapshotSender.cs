@@ -82,7 +82,9 @@ internal sealed class SnapshotSender(PeerTransport transport, CancellationToken 
         request.Content = new StreamedContent(async (body, cancellation) =>
         {
             await body.WriteAsync(PeerTransport.EncodeWithLength(message), cancellation).ConfigureAwait(false);
-            await PeerTransport.WriteCopyAsync(database, body, limit, cancellation).ConfigureAwait(false);
+            peer.PostedSnapshotBytes = 0;
+            await PeerTransport.WriteCopyAsync(database, body, limit, cancellation, size => peer.PostedSnapshotBytes += size)
+                .ConfigureAwait(false);
         });
         request.Content.Headers.ContentType = new("application/octet-stream");
         using HttpResponseMessage response = await transport.Client.SendAsync(request, limit.Token).ConfigureAwait(false);

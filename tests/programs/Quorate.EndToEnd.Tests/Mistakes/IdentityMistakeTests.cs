@@ -13,9 +13,9 @@ public sealed class IdentityMistakeTests
         await mistake.FoundAsync();
         ClusterMember newcomer = mistake.Add("m2");
         newcomer.Start(newcomer.PeerEntry);
-        await Ctl.To(newcomer).UntilAsync(_ => true, "get", "key");
+        await mistake.CtlOf(newcomer).UntilAsync(_ => true, "get", "key");
         await newcomer.Program!.StopAsync();
-        string printed = await Ctl.To(holder).RunAsync("member", "add", "m2", $"--peer-urls={newcomer.Host.PeerUrl}");
+        string printed = await mistake.CtlOf(holder).RunAsync("member", "add", "m2", $"--peer-urls={newcomer.Host.PeerUrl}");
         newcomer.Start(mistake.Cluster.InitialCluster, "existing");
 
         string remedy = await mistake.LoggedByAsync(holder);
@@ -36,7 +36,7 @@ public sealed class IdentityMistakeTests
         await mistake.FoundAsync();
         await mistake.Cluster.HealthyAsync();
         ClusterMember copy = mistake.Add("m3");
-        await Ctl.To(first).UntilAsync(_ => true, "member", "add", "m3", $"--peer-urls={copy.Host.PeerUrl}");
+        await mistake.CtlOf(first).UntilAsync(_ => true, "member", "add", "m3", $"--peer-urls={copy.Host.PeerUrl}");
         copy.ExtraArguments.Add("--name=m2");
         copy.Start(mistake.Cluster.InitialCluster, "existing");
 

@@ -18,8 +18,13 @@ public sealed class Mistake(string title) : IAsyncDisposable
     public TestCluster Cluster { get; } = new();
 
     /// <summary>Returns the etcdctl for a member. A test with certificates replaces it.</summary>
-    public Func<ClusterMember, Ctl> CtlOf { get; set; } =
-        member => new Ctl(Programs.Etcdctl, member.Host.ClientUrl, member.Host.NetworkNamespace);
+    public Func<ClusterMember, Ctl> CtlOf { get; set; } = member => PatientCtl(member.Host);
+
+    /// <summary>Returns an etcdctl that outwaits a busy machine, because a change of the members cannot be repeated.</summary>
+    public static Ctl PatientCtl(Host host) => new(Programs.Etcdctl, host.ClientUrl, host.NetworkNamespace)
+    {
+        Options = ["--dial-timeout=30s", "--command-timeout=30s"],
+    };
 
     /// <summary>The cells of each row: the mistake, the message and the remedy.</summary>
     public static IEnumerable<string[]> Rows() =>

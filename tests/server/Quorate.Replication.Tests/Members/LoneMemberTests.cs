@@ -71,6 +71,38 @@ public sealed class LoneMemberTests
         Assert.Equal(2, Lone.Running.Cluster.Voters.Length);
     }
 
+    [Theory]
+    [InlineData(false, false, true)]
+    [InlineData(true, false, false)]
+    [InlineData(false, true, false)]
+    public void On_localhost_it_refuses_only_a_voter_on_another_host(bool isSameHost, bool isLearner, bool refuses)
+    {
+        var cluster = new VirtualCluster("a") { InitialCluster = [("a", ["http://localhost:2380"])] };
+        cluster[0].PeerUrl = "http://localhost:2380";
+        cluster[0].Adjust = options => options with { IsOnThisHost = (_, _) => Task.FromResult(isSameHost) };
+        cluster[0].Start();
+        cluster.Until(() => cluster[0].Running.IsReady);
+
+        Exception? error = Record.Exception(() => cluster.Wait(cluster[0].Running.AddMemberAsync([NewUrl], isLearner, default)));
+
+        Assert.Equal(refuses ? (true, 1) : (null, 2),
+            (error?.Message.Contains("first restart a with a URL"), cluster[0].Running.Cluster.Members.Count));
+    }
+
+    [Theory]
+    [InlineData(false, 1)]
+    [InlineData(true, 2)]
+    public void It_refuses_its_own_second_address_unless_the_response_takes_over_a_second(bool isSlow, int members)
+    {
+        Lone.FurtherPeerUrl = NewUrl;
+        Lone.QueryTime = TimeSpan.FromSeconds(isSlow ? 1.1 : 0.9);
+
+        Exception? error = Record.Exception(() => _cluster.Wait(Lone.Running.AddMemberAsync([NewUrl], false, default)));
+
+        Assert.Equal((isSlow ? null : true, members),
+            (error?.Message.Contains($"already responds at {NewUrl}"), Lone.Running.Cluster.Members.Count));
+    }
+
     private void Add() => _cluster.Wait(Lone.Running.AddMemberAsync(["http://10.0.0.9:2380"], isLearner: false, default));
 
     private void Restart()

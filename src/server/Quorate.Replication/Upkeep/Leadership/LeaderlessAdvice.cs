@@ -83,7 +83,7 @@ internal sealed class LeaderlessAdvice(MemberContext local)
         }
 
         _log.Warn("the cluster has no leader, because this member reaches no majority of the voters", _log.Local, _log.Cluster,
-            ("error", faults), ("remedy", foreign is null ? Remedy(others) : RemedyForForeign(foreign)));
+            ("error", faults), ("remedy", foreign is null ? Remedy(others, missing) : RemedyForForeign(foreign)));
     }
 
     private string DescribeForeign(string url, RemoteCluster foreign) => foreign.ClusterId == local.ClusterId
@@ -106,22 +106,31 @@ internal sealed class LeaderlessAdvice(MemberContext local)
             : $"{peer.Label} {state}";
     }
 
-    private string Remedy(ClusterMember[] others)
+    private string Remedy(ClusterMember[] others, PeerAnswer[] missing)
     {
         if (DescribeMove() is { } move)
         {
             return $"{move}: {Renumbering}";
         }
 
-        if (others is [{ IsStarted: false }])
+        // A member that has answered in some way is running, so it is of no use to say that it must be started.
+        ClusterMember? running = missing.Select(each => each.Member).FirstOrDefault(each =>
+            local.Transport.FaultOf(each.PeerUrls) is DialFault.WrongScheme or DialFault.CallerRefused);
+        if (running is not null)
         {
-            return "start that member at this URL. If the URL is wrong, stop this member and start it once with "
-                + "--force-new-cluster: that takes the other one out again, and loses nothing";
+            return $"{running.Label} is running. {local.Transport.AdviseOn(running.Id, running.PeerUrls)}";
         }
 
+        if (others is [{ IsStarted: false }])
+        {
+            return "start that member at this URL, which must also be in its --listen-peer-urls. If the URL is wrong, stop this "
+                + "member and start it once with --force-new-cluster: that takes the other one out again, and loses nothing";
+        }
+
+        const string Start = "start these members. If they are running, check their --listen-peer-urls";
         return others.Any(other => other.HasPublished)
-            ? "start these members, and check the network between them. If they are gone for good, see `etcdutl recover --help`"
-            : "start these members, and check their URLs in --initial-cluster and the network between them";
+            ? $"{Start} and the network between them. If they are gone for good, see `etcdutl recover --help`"
+            : $"{Start}, their URLs in --initial-cluster and the network between them";
     }
 
     private string? DescribeMove() =>

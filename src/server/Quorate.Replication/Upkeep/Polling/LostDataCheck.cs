@@ -210,7 +210,8 @@ internal sealed class LostDataCheck(MemberContext local, BootstrapResult start, 
             local.Log.Warn("this new member drops the messages of a peer until it can reach that peer", local.Log.Local,
                 ("remote-peer-id", peer.ToString("x")), ("remote-peer-urls", urls),
                 ("error", local.Transport.LastFailureOf(urls)),
-                ("remedy", "check the firewall; if the peer has moved, correct its URL with `etcdctl member update`"));
+                ("remedy", local.Transport.AdviseOn(peer, urls)
+                    ?? "check the firewall; if the peer has moved, correct its URL with `etcdctl member update`"));
         }
     }
 

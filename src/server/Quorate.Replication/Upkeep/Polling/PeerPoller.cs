@@ -129,8 +129,9 @@ internal sealed class PeerPoller(MemberContext local, LostDataCheck lostData, Ac
                 : new Silence(local.IsConnected(peer.Id), 1));
         local.Findings.Report("peers", failed.Where(peer => silent[peer.Id].Failures >= FailuresToReport).Select(peer =>
             new Concern(ConcernKind.PeerUnreachable, peer.Id, $"{local.Options.Name} cannot call {peer.Label} "
-                + $"({local.Transport.LastFailureOf(peer.PeerUrls) ?? "no response"}). If that member is running, check the "
-                + "firewall, DNS and the peer certificates")),
+                + $"({local.Transport.LastFailureOf(peer.PeerUrls) ?? "no response"}). "
+                + (local.Transport.AdviseOn(peer.Id, peer.PeerUrls)
+                    ?? "If that member is running, check the firewall, DNS and the peer certificates"))),
             concern => silent[concern.MemberId].IsConnected == local.IsConnected(concern.MemberId));
     }
 

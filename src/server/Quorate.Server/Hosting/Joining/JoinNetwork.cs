@@ -60,6 +60,8 @@ internal sealed class JoinNetwork : IJoinNetwork
 
     public IReadOnlyCollection<ulong> CalledIds => _calls.RecentIds;
 
+    public IReadOnlyCollection<string> Callers => _calls.RecentCallers;
+
     public Task<IReadOnlyList<JoinEndpoint>> ResolveAsync(string url, CancellationToken cancellation) =>
         TryAsync<IReadOnlyList<JoinEndpoint>>(async limit =>
         {

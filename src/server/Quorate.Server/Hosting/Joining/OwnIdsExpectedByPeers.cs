@@ -1,4 +1,5 @@
 using System.Globalization;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Server.Hosting.Joining;
 
@@ -8,7 +9,8 @@ namespace Quorate.Server.Hosting.Joining;
 /// </summary>
 internal sealed class OwnIdsExpectedByPeers(TimeProvider time)
 {
-    private const int MaxIds = 16;
+    private const int MaxCalls = 32;
+    private const int MaxUrlLength = 300;
 
     /// <summary>
     /// How long an id is remembered. Peers call several times a second, so an id that has been absent for this long is no longer
@@ -19,36 +21,42 @@ internal sealed class OwnIdsExpectedByPeers(TimeProvider time)
     private readonly Lock _gate = new();
     private readonly List<Call> _calls = [];
 
-    public IReadOnlyCollection<ulong> RecentIds
-    {
-        get
-        {
-            lock (_gate)
-            {
-                _calls.RemoveAll(call => time.GetElapsedTime(call.Timestamp) > s_lifetime);
-                return _calls.ConvertAll(call => call.Id);
-            }
-        }
-    }
+    public IReadOnlyCollection<ulong> RecentIds => [.. FindRecent().Select(call => call.Id).Distinct()];
+
+    /// <summary>The peer URLs that the recent callers claim to have.</summary>
+    public IReadOnlyCollection<string> RecentCallers =>
+        [.. FindRecent().Select(call => call.Caller).OfType<string>().Distinct().Order(StringComparer.Ordinal)];
 
     /// <param name="receiver">
     /// The X-Raft-To header of a peer's request: the id of the member that it is for, in hexadecimal. A missing or malformed
     /// value is ignored.
     /// </param>
-    public void Record(string? receiver)
+    /// <param name="senderUrls">The request's X-PeerURLs header. Its first URL is kept, if it is well-formed.</param>
+    public void Record(string? receiver, string? senderUrls)
     {
         if (!ulong.TryParse(receiver, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id))
         {
             return;
         }
 
+        string? caller = senderUrls?.Split(',')[0] is { Length: <= MaxUrlLength } url && EtcdUrl.GetValidationError(url) is null
+            ? url : null;
         lock (_gate)
         {
-            _calls.RemoveAll(call => call.Id == id);
-            _calls.Add(new Call(id, time.GetTimestamp()));
-            _calls.RemoveRange(0, Math.Max(_calls.Count - MaxIds, 0));
+            _calls.RemoveAll(call => call.Id == id && call.Caller == caller);
+            _calls.Add(new Call(id, caller, time.GetTimestamp()));
+            _calls.RemoveRange(0, Math.Max(_calls.Count - MaxCalls, 0));
         }
     }
 
-    private sealed record Call(ulong Id, long Timestamp);
+    private Call[] FindRecent()
+    {
+        lock (_gate)
+        {
+            _calls.RemoveAll(call => time.GetElapsedTime(call.Timestamp) > s_lifetime);
+            return [.. _calls];
+        }
+    }
+
+    private sealed record Call(ulong Id, string? Caller, long Timestamp);
 }

@@ -70,7 +70,7 @@ internal sealed class PeerListener(PeerTransport transport, bool isNewCluster, O
 
         if (!_answers.Task.IsCompleted && (calls is not null || (isNewCluster && context.Request.Path == "/members")))
         {
-            calls?.Record(context.Request.Headers[PeerHeaders.RaftTo]);
+            calls?.Record(context.Request.Headers[PeerHeaders.RaftTo], context.Request.Headers[PeerHeaders.PeerUrls]);
             context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
             return;
         }

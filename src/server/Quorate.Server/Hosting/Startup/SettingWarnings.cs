@@ -1,5 +1,8 @@
+using System.Net;
 using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Text;
+using Quorate.Protocol.Transport;
+using Quorate.Replication.Membership;
 using Quorate.Server.Hosting.Flags;
 using Quorate.Server.Hosting.Settings;
 
@@ -64,6 +67,7 @@ internal static class SettingWarnings
             log.Warn("--logger=capnslog has no effect: the log has the format of --logger=zap");
         }
 
+        WarnOfLoopbackListeners(options, log);
         LogSecurity(options.Auth, options.Security, log);
         LogQuota(member.QuotaBackendBytes.Value, options.QuotaBytes, log);
         if (member.SnapshotCount.Value == 0)
@@ -76,6 +80,23 @@ internal static class SettingWarnings
         {
             log.Warn("adjusting watch progress notify interval to minimum period",
                 ("min-watch-progress-notify-interval", FeatureFlags.MinWatchProgressInterval));
+        }
+    }
+
+    /// <summary>This prevents no start, because a sidecar may forward the advertised address to the listener.</summary>
+    private static void WarnOfLoopbackListeners(EtcdOptions options, EtcdLog log)
+    {
+        string[] listening = [.. options.PeerListenUrls.Select(url => url.Text)];
+        EtcdUrl[] outer = [.. options.Clustering.AdvertisePeerUrls.Value
+            .Where(url => !url.IsUnix && !LoopbackUrls.AreOnLoopback([url.Text]))];
+        if (outer is [var advertised, ..] && listening.AreOnLoopback())
+        {
+            // A listen URL takes an address, and the name of the host may resolve to loopback here.
+            string place = IPAddress.TryParse(advertised.Host, out _) ? advertised.Address : $"0.0.0.0:{advertised.Port}";
+            log.Warn("this member advertises a peer URL for other hosts, but listens only on loopback",
+                ("initial-advertise-peer-urls", options.Clustering.AdvertisePeerUrls.Texts), ("listen-peer-urls", listening),
+                ("remedy", $"unless a proxy forwards that URL, start it with `--listen-peer-urls={advertised.Scheme}://{place}`. "
+                    + "Clients on other hosts also need --listen-client-urls and --advertise-client-urls"));
         }
     }
 
