@@ -242,7 +242,8 @@ internal sealed class ConnectionCheck(CredentialFlags names, WebProxies? proxies
 
         if (!CertificateNames.Of(certificate).Match(host))
         {
-            return $"the server's certificate is not for {host}";
+            string remedy = Identity.IsOfHolder(certificate) ? "; add that name to --cluster-secret-hosts on all members" : "";
+            return $"the server's certificate is not for {host}{remedy}";
         }
 
         return CertificateTrust.IsUnknownAuthority(error)

@@ -282,6 +282,10 @@ internal sealed class TlsAcceptor(TlsFiles tls, TlsPort port, bool checksAddress
                 + "which it calls. Add that address to the certificate. If NAT or a proxy changes the addresses of the members, "
                 + "start this member with `--peer-skip-client-san-verification`"));
         }
+        else if (port == TlsPort.Client && MissingNameAdvice.Find(attempt, tls) is { } remedy)
+        {
+            fields.Add(("remedy", remedy));
+        }
 
         // Port scanners and health checks open and close connections without a handshake, and some listeners refuse HTTP/2 on
         // purpose. Log both cases at debug level only.
