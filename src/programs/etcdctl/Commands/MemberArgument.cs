@@ -1,5 +1,4 @@
 using Quorate.Client;
-using Quorate.Client.Members;
 using Quorate.CommandLine;
 
 namespace Quorate.Etcdctl.Commands;

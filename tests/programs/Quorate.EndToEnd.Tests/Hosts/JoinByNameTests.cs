@@ -19,7 +19,15 @@ public sealed class JoinByNameTests
         string join = $"--join={string.Join(',', hosts.Select(host => host.DnsName))}";
         string[] ctl = [.. s_etcdctl, $"--endpoints={TestBed.ServiceName}"];
         RunningProgram[] members = [.. hosts.Select(host => Start(host, join))];
-        await hosts[0].RetryAsync([.. s_etcdctl, $"--endpoints={hosts[0].DnsName}", "cluster", "init"]);
+        await Task.WhenAll(members.Select(member => member.PrintedAsync("looking for its cluster")));
+        hosts[0].Start([.. s_etcdctl, $"--endpoints={hosts[0].DnsName}", "cluster", "init"]);
+        foreach (RunningProgram member in members)
+        {
+            await member.PrintedAsync(Voter);
+        }
+
+        string list = await hosts[0].RetryAsync([.. ctl, "member", "list"]);
+        Assert.All(hosts, host => Assert.Contains($"https://{host.DnsName}:2380", list));
         await hosts[0].RetryAsync([.. ctl, "put", "key", "value"]);
         await Task.WhenAll(members.Select(member => member.StopAsync()));
         foreach (BedHost host in hosts)

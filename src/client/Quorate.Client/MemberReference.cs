@@ -1,6 +1,7 @@
+using Quorate.Client.Members;
 using Quorate.Protocol;
 
-namespace Quorate.Client.Members;
+namespace Quorate.Client;
 
 /// <summary>
 /// A member that a caller has given by its name, or by its id in hexadecimal. The id is looked up once, so a repeated request
