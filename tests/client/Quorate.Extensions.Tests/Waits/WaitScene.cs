@@ -8,7 +8,8 @@ namespace Quorate.Extensions.Tests.Waits;
 
 /// <summary>
 /// A client whose cluster can be broken. Its clock stands still until a test waits for something, so no timeout can disturb the
-/// set-up on a busy machine.
+/// set-up on a busy machine. The clock may then outrun the client and time a call out early, so a test can show that a wait ends,
+/// but not that it lasts.
 /// </summary>
 internal sealed class WaitScene : IAsyncDisposable
 {
