@@ -77,6 +77,7 @@
     - href: reference/etcdutl.md
     - href: reference/metrics.md
     - href: reference/http.md
+    - href: reference/remembered-members.md
     - href: reference/compatibility.md
     - href: reference/backup-format.md
     - href: reference/data-directory.md

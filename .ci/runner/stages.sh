@@ -94,6 +94,7 @@ stage_simulation() {
   check "simulation of memory" $simulator --memory --seeds 30 --first-seed 1
   check "client simulation" $client_simulator --seeds 75 --first-seed 1
   check "simulation of joining" $client_simulator --joining --seeds 70 --first-seed 1
+  check "simulation of moving clients" $client_simulator --moving --seeds 12 --first-seed 1
   explore "fresh seeds" $simulator --seeds 30 --first-seed $fresh_seed
 }
 

@@ -581,6 +581,7 @@ internal sealed class WatchReader : IDisposable
         string failure = cause is RpcException ? CallFailure.Reason(cause) : cause?.Message ?? "the stream ended";
         if (cause is RpcException error)
         {
+            Cluster.NoteMembersIn(error);
             if (!TryReauthenticate(error.Status.Detail) && !MayResume(error))
             {
                 EtcdException refusal = CallFailure.Translate(error);

@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Quorate.Client.Connections;
 
 namespace Quorate.Extensions.Configuration;
 
@@ -21,39 +22,21 @@ internal static class StateFile
         }
     }
 
-    /// <summary>Replaces the file in one step, so that a program that starts meanwhile never reads half of it.</summary>
+    /// <inheritdoc cref="WholeFile.Replace"/>
     public static void Write(string path, IDictionary<string, string?> settings)
     {
-        // The process id would not make the name unique: programs in containers that share a volume often have the same one.
-        string next = $"{path}.{Path.GetRandomFileName()}.new";
-        try
+        using var content = new MemoryStream();
+        using (var writer = new Utf8JsonWriter(content))
         {
-            Create(next, settings);
-            File.Move(next, path, overwrite: true);
-        }
-        catch when (File.Exists(next))
-        {
-            File.Delete(next);
-            throw;
-        }
-    }
+            writer.WriteStartObject();
+            foreach ((string name, string? value) in settings)
+            {
+                writer.WriteString(name, value);
+            }
 
-    private static void Create(string path, IDictionary<string, string?> settings)
-    {
-        var options = new FileStreamOptions { Mode = FileMode.CreateNew, Access = FileAccess.Write };
-        if (!OperatingSystem.IsWindows())
-        {
-            options.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+            writer.WriteEndObject();
         }
 
-        using var file = new FileStream(path, options);
-        using var writer = new Utf8JsonWriter(file);
-        writer.WriteStartObject();
-        foreach ((string name, string? value) in settings)
-        {
-            writer.WriteString(name, value);
-        }
-
-        writer.WriteEndObject();
+        WholeFile.Replace(path, content.ToArray());
     }
 }

@@ -101,7 +101,14 @@ public sealed class EtcdTestCluster : IAsyncDisposable
     /// <param name="configure">Changes the options of the client.</param>
     public EtcdClient Connect(Func<EtcdClientOptions, EtcdClientOptions>? configure = null)
     {
-        var options = new EtcdClientOptions { Endpoints = _endpoints, CallTimeout = s_callTimeout, TimeProvider = _time };
+        // The members never change, so a test that gives a client fewer endpoints wants it to fail when those are stopped.
+        var options = new EtcdClientOptions
+        {
+            Endpoints = _endpoints,
+            CallTimeout = s_callTimeout,
+            TimeProvider = _time,
+            FollowsMembers = false,
+        };
         options = configure?.Invoke(options) ?? options;
         var client = new EtcdClient(options with { IsKnownOutage = () => !HasMajority || AreStopped(options.Endpoints) });
         lock (_clients)

@@ -57,6 +57,10 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     public static readonly Flag<string> DiscoverySrvName = Flag.Text("discovery-srv-name", "",
         "Suffix of the SRV service name, for a domain that has several clusters");
 
+    public static readonly Flag<bool> FollowMembers = Flag.Boolean("follow-members",
+        "Remember the voters' client URLs, and use them while no endpoint answers. This applies to commands that keep running, "
+        + "such as lock, watch and backup run, and to all commands that take their endpoints from a profile", initial: true);
+
     /// <summary>The credentials for the cluster of --endpoints.</summary>
     public static readonly CredentialFlags Own = new(ProfileFile, Cert, Key, CaCert, InsecureTransport, User, Password);
 
@@ -67,7 +71,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     /// The flags that Go's etcdctl does not have. If one is given both on the command line and by its ETCDCTL_ variable, the
     /// command line wins.
     /// </summary>
-    public static readonly IReadOnlyList<FlagSet.Flag> OnlyInQuorate = [ProfileFile, SecretFile];
+    public static readonly IReadOnlyList<FlagSet.Flag> OnlyInQuorate = [ProfileFile, SecretFile, FollowMembers];
 
     private readonly CredentialFlags _names = credentials ?? Own;
     private IReadOnlyList<string>? _discovered;
@@ -101,7 +105,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
     public static IEnumerable<FlagSet.Flag> Define(string commandTimeout = "5s") => new FlagSet()
         .Add(EndpointUrls, ProfileFile, SecretFile, DialTimeout, CommandTimeout.WithDefault(commandTimeout), KeepaliveTime,
             KeepaliveTimeout, MaxRequestBytes, MaxRecvBytes, InsecureTransport, InsecureDiscovery, InsecureSkipTlsVerify, Cert,
-            Key, CaCert, AuthJwtToken, User, Password, DiscoverySrv, DiscoverySrvName)
+            Key, CaCert, AuthJwtToken, User, Password, DiscoverySrv, DiscoverySrvName, FollowMembers)
         .All;
 
     /// <summary>Whether the flags name the CAs of the cluster, so that it is not verified with the system's.</summary>
@@ -140,6 +144,25 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         }
 
         return ReadFiles(ToSettings(endpoints).ToOptions) with { WaitsForRate = WarnOfRate };
+    }
+
+    /// <summary>
+    /// Lets a client of the whole cluster follow the members. A short command with --endpoints does not, because its user means
+    /// those members, as in a health check.
+    /// </summary>
+    /// <param name="variable">Returns the value of an environment variable.</param>
+    public EtcdClientOptions Following(EtcdClientOptions options, CommandLifetime lifetime, Func<string, string?> variable)
+    {
+        ClientProfile? source = _names == Own && !flags.IsSet(EndpointUrls) && _discovered is null or [] ? Profile : null;
+        bool keepsFile = Profile is not null || lifetime == CommandLifetime.Service;
+        return options with
+        {
+            FollowsMembers = flags.Get(FollowMembers) && (source is not null || lifetime != CommandLifetime.Short),
+            EndpointProfile = source,
+            MemberCacheFile = keepsFile ? MemberCacheFile.PlaceFor(source, options.Endpoints, variable) : null,
+            ReportMove = member => Console.Error.WriteLine($"Warning: {MemberFollower.MoveText}, such as {member}"
+                + (source is null ? "" : $". Update the endpoints in {source.Path} if those members are gone")),
+        };
     }
 
     /// <summary>Returns the TLS options for some endpoints; null to connect without TLS.</summary>

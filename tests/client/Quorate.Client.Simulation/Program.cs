@@ -12,6 +12,7 @@ const string Usage = """
       --joining                      Simulate members that join, lose disks and are replaced, instead of client programs.
                                      In every fourth seed, a careless operator restores and recovers the cluster.
       --spares                       Simulate spares that replace destroyed hosts. --joining does so in every eighth seed.
+      --moving                       Replace all members under running programs, and give their addresses to another cluster.
       --twice                        Run each seed twice, and check that both runs are identical.
       --until-found                  Stop at the first seed that fails.
     """;
@@ -19,7 +20,7 @@ const string Usage = """
 var words = new Queue<string>(args);
 int seeds = 0, first = Random.Shared.Next(1, 1_000_000_000);
 double minutes = 0;
-bool isTraced = false, isTwice = false, stopsAtFinding = false, isJoining = false, hasSpares = false;
+bool isTraced = false, isTwice = false, stopsAtFinding = false, isJoining = false, hasSpares = false, isMoving = false;
 while (words.TryDequeue(out string? word))
 {
     bool isValid = word switch
@@ -30,6 +31,7 @@ while (words.TryDequeue(out string? word))
         "--seed" => isTraced = int.TryParse(Next(), out first),
         "--joining" => isJoining = true,
         "--spares" => hasSpares = true,
+        "--moving" => isMoving = true,
         "--twice" => isTwice = true,
         "--until-found" => stopsAtFinding = true,
         _ => false,
@@ -65,8 +67,8 @@ for (; (count < seeds || watch.Elapsed.TotalMinutes < minutes) && !(stopsAtFindi
 
     if (finding is not null)
     {
-        Console.WriteLine($"--seed {first + count}{(isJoining ? " --joining" : "")}{(hasSpares ? " --spares" : "")}: "
-            + $"{finding.Message}");
+        Console.WriteLine($"--seed {first + count}{(isJoining ? " --joining" : "")}{(hasSpares ? " --spares" : "")}"
+            + $"{(isMoving ? " --moving" : "")}: {finding.Message}");
         brokenRules.Add(finding.Rule);
     }
 }
@@ -89,6 +91,7 @@ async Task<(Finding? Finding, ulong Hash)> RunAsync(int seed)
     TextWriter? lines = isTraced ? Console.Out : null;
     IRun run = isJoining switch
     {
+        _ when isMoving => new MovingRun(seed, lines),
         _ when hasSpares || (isJoining && seed % 8 == 1) => new SpareRun(seed, lines),
         true when seed % 4 == 0 => new CarelessRun(seed, lines),
         true => new JoiningRun(seed, lines),

@@ -30,7 +30,7 @@ public sealed class DiscoveryTests
     public async Task Plain_URLs_of_members_are_allowed_only_if_the_domain_lists_one(string service, bool expected)
     {
         using var server = new NameServer(new() { [$"_{service}._tcp.example.org"] = [(0, 0, 1, "a.example.org")] });
-        var resolver = new EndpointResolver(new() { DiscoveryDomain = "example.org" }, server.Lookup);
+        var resolver = new EndpointResolver(new() { DiscoveryDomain = "example.org", SrvLookup = server.Lookup });
         await resolver.ExpandAsync(resolver.Parse([])[0], default);
         Assert.Equal(expected, resolver.Allows("http://b.example.org:1"));
     }
@@ -57,9 +57,9 @@ public sealed class DiscoveryTests
         {
             ["_etcd-client._tcp.example.org"] = [(20, 0, other.Port, "127.0.0.1"), (10, 0, preferred.Port, "127.0.0.1")],
         });
-        EtcdClientOptions options = BalancingTests.InOrder() with { DiscoveryDomain = "example.org" };
+        EtcdClientOptions options = BalancingTests.InOrder() with { DiscoveryDomain = "example.org", SrvLookup = server.Lookup };
         using var log = new RecordingLogs();
-        using var pool = new EndpointPool(options, new ClientLog(log), new EndpointResolver(options, server.Lookup));
+        using var pool = new EndpointPool(options, new ClientLog(log));
         Assert.Equal((preferred.Port, preferred.Port), (await NextPortAsync(), await NextPortAsync()));
         preferred.Cut();
         await Eventually.HoldsAsync(async () => await NextPortAsync() == other.Port);

@@ -65,12 +65,16 @@ internal sealed class ModelCluster : ICallTransport
         Endpoints = [.. hosts.Select(host => $"http://10.0.0.{host}:2379")],
         Transport = this,
         TimeProvider = Time,
+
+        // The list of remembered members would be read on another thread.
+        FollowsMembers = false,
     });
 
     public CallInvoker Connect(EndpointAddress address)
     {
         int host = ((System.Net.IPEndPoint)address.Address).Address.GetAddressBytes()[^1];
-        return new Invoker(Strangers.GetValueOrDefault(host, this), host);
+        ModelCluster cluster = Strangers.GetValueOrDefault(host, this);
+        return new UnaryInvoker((request, _) => cluster.Answer(host, request));
     }
 
     /// <summary>Starts the member that was added with the peer URL of the given host, if there is such a member.</summary>
@@ -233,30 +237,5 @@ internal sealed class ModelCluster : ICallTransport
             PeerURLs = { PeerUrl(host) },
             ClientURLs = { Name.Length > 0 ? ClientUrls : [] },
         };
-    }
-
-    private sealed class Invoker(ModelCluster cluster, int target) : CallInvoker
-    {
-        public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(Method<TRequest, TResponse> method,
-            string? host, CallOptions options, TRequest request)
-        {
-            return new(AnswerAsync(), Task.FromResult(Grpc.Core.Metadata.Empty), () => Status.DefaultSuccess, () => [],
-                () => { });
-
-            async Task<TResponse> AnswerAsync() => await Task.FromResult((TResponse)cluster.Answer(target, request));
-        }
-
-        public override TResponse BlockingUnaryCall<TRequest, TResponse>(Method<TRequest, TResponse> method, string? host,
-            CallOptions options, TRequest request) => throw new NotSupportedException();
-
-        public override AsyncServerStreamingCall<TResponse> AsyncServerStreamingCall<TRequest, TResponse>(
-            Method<TRequest, TResponse> method, string? host, CallOptions options, TRequest request) =>
-            throw new NotSupportedException();
-
-        public override AsyncClientStreamingCall<TRequest, TResponse> AsyncClientStreamingCall<TRequest, TResponse>(
-            Method<TRequest, TResponse> method, string? host, CallOptions options) => throw new NotSupportedException();
-
-        public override AsyncDuplexStreamingCall<TRequest, TResponse> AsyncDuplexStreamingCall<TRequest, TResponse>(
-            Method<TRequest, TResponse> method, string? host, CallOptions options) => throw new NotSupportedException();
     }
 }

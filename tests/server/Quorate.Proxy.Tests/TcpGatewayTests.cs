@@ -26,7 +26,7 @@ public sealed class TcpGatewayTests
         using var member = new TcpListener(IPAddress.Loopback, 0);
         member.Start();
         var target = new SrvMemberAddress("127.0.0.1", ((IPEndPoint)member.LocalEndpoint).Port, 0, 0, IsSecure: false);
-        Task running = new TcpGateway(entry, [target], TimeSpan.FromMinutes(1), TimeProvider.System, EtcdLog.Default)
+        Task running = new TcpGateway(entry, new([target]), TimeSpan.FromMinutes(1), TimeProvider.System, EtcdLog.Default)
             .RunAsync(ending.Token);
         using var client = new TcpClient();
         await client.ConnectAsync((IPEndPoint)entry.LocalEndPoint!, ending.Token);
@@ -58,7 +58,7 @@ public sealed class TcpGatewayTests
         member.Start();
         var target = new SrvMemberAddress("127.0.0.1", ((IPEndPoint)member.LocalEndpoint).Port, 0, 0, IsSecure: false);
         var buffers = new CountingPool();
-        Task running = new TcpGateway(entry, [target], TimeSpan.FromMinutes(1), TimeProvider.System, EtcdLog.Default)
+        Task running = new TcpGateway(entry, new([target]), TimeSpan.FromMinutes(1), TimeProvider.System, EtcdLog.Default)
         {
             Forwarder = new SocketForwarder(buffers),
         }.RunAsync(ending.Token);

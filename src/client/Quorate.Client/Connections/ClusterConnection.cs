@@ -46,6 +46,7 @@ internal class ClusterConnection : IAsyncDisposable
     /// </summary>
     private readonly SemaphoreSlim _authenticating = new(1, 1);
     private readonly CancellationTokenSource _closing = new();
+    private readonly MemberFollower? _ownFollower;
     private string? _token;
     private string? _found;
     private long _seenRevision;
@@ -55,7 +56,12 @@ internal class ClusterConnection : IAsyncDisposable
     {
         Options = options = EffectiveOptions.Of(options);
         Log = new ClientLog(new NonThrowingLogger(options.LoggerFactory.CreateLogger(ClientTelemetry.Name)));
-        Endpoints = new EndpointPool(options, Log);
+        if (options is { FollowsMembers: true, SharedFollower: null })
+        {
+            _ownFollower = new MemberFollower(this, _closing.Token);
+        }
+
+        Endpoints = new EndpointPool(options, Log, follower: options.FollowsMembers ? Follower : null);
         Errors = new ErrorDescriber(options, Endpoints);
         TokenStalls = new TokenStallCheck(this, _closing.Token);
         _token = options.Token;
@@ -73,6 +79,9 @@ internal class ClusterConnection : IAsyncDisposable
     public ClientLog Log { get; }
 
     public EndpointPool Endpoints { get; }
+
+    /// <summary>Keeps the remembered members; null if the client neither moves nor reports to another client.</summary>
+    public MemberFollower? Follower => _ownFollower ?? Options.SharedFollower;
 
     public ErrorDescriber Errors { get; }
 
@@ -149,6 +158,7 @@ internal class ClusterConnection : IAsyncDisposable
         Endpoint endpoint = chosen is { IsConnected: true } ? chosen
             : await Endpoints.NextAsync(deadline, cancellation).ConfigureAwait(false);
         _ = endpoint.ExpectResponseAsync();
+        _ownFollower?.Start();
         return (endpoint, options);
     }
 
@@ -311,15 +321,31 @@ internal class ClusterConnection : IAsyncDisposable
                 Log.MembersFound(found);
             }
 
-            Endpoints.Replace(urls);
+            Endpoints.Sources.Prefer(urls);
         }
     }
 
-    public virtual ValueTask DisposeAsync()
+    /// <summary>Learns the voters from a response or an error, if it lists them.</summary>
+    public void NoteMembersIn<TResponse>(TResponse response) => Follower?.Members.Update(VoterList.Of(response));
+
+    /// <summary>
+    /// Finds out whether the client has to move to remembered members, for a caller that is about to read the pool's endpoints.
+    /// It returns at once if nothing is remembered, and does not fail if no member answers.
+    /// </summary>
+    public async Task SettleAsync(CancellationToken cancellation)
     {
+        if (Endpoints.Sources.Reserve.Length > 0)
+        {
+            await ((Task)Endpoints.AnyAsync(new Deadline(Options, s_ownCallTimeout), cancellation).AsTask())
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    public virtual async ValueTask DisposeAsync()
+    {
+        await (_ownFollower?.FinishAsync() ?? Task.CompletedTask).ConfigureAwait(false);
         _closing.Cancel();
         Endpoints.Dispose();
-        return default;
     }
 
     /// <summary>
@@ -381,6 +407,12 @@ internal class ClusterConnection : IAsyncDisposable
                     if (asksForLeader)
                     {
                         endpoint.Succeeded();
+                    }
+
+                    if (needsToken)
+                    {
+                        _ownFollower?.Start();
+                        NoteMembersIn(answer);
                     }
 
                     return answer;

@@ -97,6 +97,9 @@ internal sealed record ConnectionFlagValues
             MaxReceiveBytes = ToLimit(MaxReceiveBytes),
             Proxies = Proxies,
             KeepsEtcdTexts = true,
+
+            // Most clients of Quorate's programs are meant for certain members. The others turn this on.
+            FollowsMembers = false,
             FreesBuffers = true,
         };
     }

@@ -29,6 +29,8 @@ internal static partial class ConnectionString
             ["connectTimeout"] = (settings, value) => settings.ConnectTimeout = Time(value),
             ["addressRefresh"] = (settings, value) => settings.AddressRefresh = Time(value, mayBeZero: true),
             ["memberRefresh"] = (settings, value) => settings.MemberRefresh = Time(value, mayBeZero: true),
+            ["followsMembers"] = (settings, value) => settings.FollowsMembers = Truth(value),
+            ["memberCacheFile"] = (settings, value) => settings.MemberCacheFile = value,
             ["balancing"] = (settings, value) => settings.Balancing = Balance(value),
             ["waitsForMember"] = (settings, value) => settings.WaitsForMember = Truth(value),
             ["neverReadsBackwards"] = (settings, value) => settings.NeverReadsBackwards = Truth(value),

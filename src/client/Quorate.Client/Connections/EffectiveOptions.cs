@@ -66,7 +66,17 @@ internal static class EffectiveOptions
         }
 
         ThrowIfPasswordIsTorn(options.Endpoints);
-        return options.Endpoints.Any(HasUser) ? WithUser(options) : options;
+        if (options.IsDerived)
+        {
+            // The file belongs to the endpoints of the original client.
+            options = options with
+            {
+                FollowsMembers = options.FollowsMembers && options.Endpoints.Count > 1,
+                MemberCacheFile = null,
+            };
+        }
+
+        return (options.Endpoints.Any(HasUser) ? WithUser(options) : options) with { IsEffective = true };
     }
 
     private static EtcdClientOptions WithProfile(EtcdClientOptions options)
@@ -83,11 +93,8 @@ internal static class EffectiveOptions
         }
 
         var profile = new ClientProfile(options.Profile);
-        return options with
-        {
-            Endpoints = hasEndpoints ? options.Endpoints : profile.Endpoints,
-            Tls = options.Tls ?? FileTlsOptions.Of(profile),
-        };
+        options = options with { Tls = options.Tls ?? FileTlsOptions.Of(profile) };
+        return hasEndpoints ? options : options with { Endpoints = profile.Endpoints, EndpointProfile = profile };
     }
 
     private static bool IsUnlimited(TimeSpan? time) => time == Timeout.InfiniteTimeSpan || time > s_longest;

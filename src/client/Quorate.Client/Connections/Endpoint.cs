@@ -6,12 +6,11 @@ namespace Quorate.Client.Connections;
 /// One address of a member, and the state of the connection to it. Whenever that state is in doubt, callers use
 /// <see cref="CheckAsync"/>, which connects if there is no connection, and asks the member for its health.
 /// </summary>
-/// <param name="names">Checks, before a new connection is made, that DNS still has this address for the member.</param>
+/// <param name="sources">Checks that the address is still the member's, before and after a new connection is made.</param>
 /// <param name="changed">Called when a health check has ended, or a call has changed the state.</param>
 /// <param name="disposed">Cancelled when the client is disposed.</param>
-internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions options, EndpointDnsTracker names,
-    Action<Endpoint> changed,
-    CancellationToken disposed)
+internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions options, EndpointSources sources,
+    Action<Endpoint> changed, CancellationToken disposed)
 {
     /// <summary>How long a call waits for its response before the client checks the health of its connection.</summary>
     public static readonly TimeSpan Patience = TimeSpan.FromSeconds(1);
@@ -39,6 +38,7 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
     private int _failures;
     private int _silentDials;
     private bool _isRemoved;
+    private volatile bool _isUnreachable;
 
     /// <summary>
     /// The number of health checks that have ended, over all endpoints. It serves as a logical clock: a call reads it when it
@@ -77,6 +77,12 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
     /// leader. That takes two failures in a row, because a single one may only mean that the connection has to be reopened.
     /// </summary>
     public bool IsLost => _failures > 1 && (_state == EndpointState.Failed || LacksLeader);
+
+    /// <summary>
+    /// Whether the last check found the member silent, or could make no connection. The mere end of a connection says nothing
+    /// about the member.
+    /// </summary>
+    public bool IsUnreachable => _isUnreachable;
 
     /// <summary>The time since the state was last set.</summary>
     public TimeSpan Age => _time.GetElapsedTime(Volatile.Read(ref _changedAt));
@@ -181,6 +187,7 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
         MemberConnection? connection = _connection is { IsRetired: false } open ? open : null;
         NoConnectionException? failure = null;
         string? trouble = null;
+        bool dials = false;
         try
         {
             if (connection is not null)
@@ -190,12 +197,14 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
 
             if (connection is null || (trouble is not null && GivesUp(connection)))
             {
-                await names.ConfirmAsync(address).ConfigureAwait(false);
+                dials = true;
+                await sources.ConfirmAsync(address).ConfigureAwait(false);
                 connection = new MemberConnection(address, options, OnLost, disposed);
 
                 // A new connection gets two connect timeouts to respond. That grows to four and then eight after attempts in a
                 // row got no response, so that a member that is merely overloaded is reached in the end.
                 trouble = await connection.CheckHealthAsync(Limit(2 << Math.Min(_silentDials, 2))).ConfigureAwait(false);
+                await sources.AdmitAsync(address).ConfigureAwait(false);
             }
         }
         catch (Exception error)
@@ -203,6 +212,7 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
             failure = error as NoConnectionException ?? new NoConnectionException(error.Message, error);
         }
 
+        _isUnreachable = failure is not null && (dials || failure.IsSilence);
         Conclude(connection, trouble, failure);
         check.SetResult();
         changed(this);
@@ -290,6 +300,11 @@ internal sealed class Endpoint(EndpointAddress address, EtcdClientOptions option
 
     private void Fail(NoConnectionException? failure)
     {
+        if (_connection is { IsRetired: false })
+        {
+            sources.NoteConnectionEnd();
+        }
+
         Failure = failure ?? new NoConnectionException($"the connection to {address.Uri.Authority} was closed");
         Settle(EndpointState.Failed, Failure.Refusal ?? CallFailure.Reason(Failure));
     }

@@ -1,4 +1,5 @@
 using System.Net;
+using System.Net.Sockets;
 
 namespace Quorate.Client.Connections;
 
@@ -16,6 +17,14 @@ internal sealed record EndpointAddress(Uri Uri, EndPoint Address, string ServerN
 {
     /// <summary>Whether the address is an IP address that was resolved from the host name in the URL.</summary>
     public bool HasHostName => Address is IPEndPoint && Uri.HostNameType == UriHostNameType.Dns;
+
+    /// <summary>The endpoint that leads to this address, as a user would write it.</summary>
+    public string Url => (Address, Uri.Scheme) switch
+    {
+        (UnixDomainSocketEndPoint socket, "https") => $"unixs://{socket}",
+        (UnixDomainSocketEndPoint socket, _) => $"unix://{socket}",
+        _ => $"{Uri.Scheme}://{Uri.Host}:{Uri.Port}",
+    };
 
     public override string ToString() => Address is DnsEndPoint name ? $"{name.Host}:{name.Port}" : $"{Address}";
 }

@@ -8,11 +8,9 @@ namespace Quorate.Client.Connections;
 /// addresses. Each name is resolved independently, so a slow lookup delays no other. Until a name is resolved, the published list
 /// contains the name itself in place of its addresses.
 /// </summary>
-/// <param name="changed">
-/// Receives the whole list of addresses after each successful lookup and each call of <c>Use</c>, one call at a time.
-/// </param>
+/// <param name="changed">Called after each successful lookup and each call of <c>Use</c>, one call at a time.</param>
 internal sealed class EndpointDnsTracker(EtcdClientOptions options, EndpointResolver resolver, ClientLog log,
-    Action<IEnumerable<EndpointAddress>> changed, Predicate<EndpointAddress> isConnected)
+    Action changed, Predicate<EndpointAddress> isConnected)
 {
     /// <summary>
     /// How long the result of a lookup is reused, so that connection attempts in quick succession share one lookup.
@@ -21,7 +19,13 @@ internal sealed class EndpointDnsTracker(EtcdClientOptions options, EndpointReso
 
     private readonly Lock _lock = new();
     private List<Entry> _roots = [];
-    private long _refreshedAt = options.TimeProvider.GetTimestamp();
+    private volatile IReadOnlyList<string> _names = [];
+    private volatile EndpointAddress[] _addresses = [];
+
+    /// <summary>The endpoints as they were given.</summary>
+    public IReadOnlyList<string> Names => _names;
+
+    public EndpointAddress[] Addresses => _addresses;
 
     /// <exception cref="ArgumentException">An endpoint is malformed.</exception>
     public void Use(IReadOnlyList<string> endpoints)
@@ -29,25 +33,37 @@ internal sealed class EndpointDnsTracker(EtcdClientOptions options, EndpointReso
         lock (_lock)
         {
             _roots = Merge(_roots, resolver.Parse(endpoints));
+            _names = endpoints;
             Publish();
         }
     }
 
-    /// <summary>
-    /// Resolves the names that have addresses again, in the background, if <see cref="EtcdClientOptions.AddressRefresh"/> has
-    /// passed since the last refresh.
-    /// </summary>
-    public void RefreshIfOld()
+    /// <summary>Resolves the names that have addresses again, in the background.</summary>
+    public void Refresh()
     {
-        if (options.TimeProvider.GetElapsedTime(Volatile.Read(ref _refreshedAt)) >= options.AddressRefresh)
+        lock (_lock)
+        {
+            foreach (Entry name in Walk(_roots).Where(entry => entry.Found.Count > 0))
+            {
+                _ = LookUpAsync(name);
+            }
+        }
+    }
+
+    /// <summary>Resolves every name once, including those that a domain's records add meanwhile. The task never fails.</summary>
+    public async Task ResolveAllAsync()
+    {
+        HashSet<Entry> seen = [];
+        while (LookUpUnseen() is { Length: > 0 } lookups)
+        {
+            await Task.WhenAll(lookups).ConfigureAwait(false);
+        }
+
+        Task[] LookUpUnseen()
         {
             lock (_lock)
             {
-                Volatile.Write(ref _refreshedAt, options.TimeProvider.GetTimestamp());
-                foreach (Entry name in Walk(_roots).Where(entry => entry.Found.Count > 0))
-                {
-                    _ = LookUpAsync(name);
-                }
+                return [.. Walk(_roots).Where(entry => resolver.IsName(entry.Address) && seen.Add(entry)).Select(LookUpAsync)];
             }
         }
     }
@@ -101,7 +117,11 @@ internal sealed class EndpointDnsTracker(EtcdClientOptions options, EndpointReso
         .. now.Except(known.Select(entry => entry.Address)).Select(address => new Entry(address)),
     ];
 
-    private void Publish() => changed(Walk(_roots).Where(entry => entry.Found.Count == 0).Select(entry => entry.Address));
+    private void Publish()
+    {
+        _addresses = [.. Walk(_roots).Where(entry => entry.Found.Count == 0).Select(entry => entry.Address)];
+        changed();
+    }
 
     private Task<SocketException?> LookUpAsync(Entry name) =>
         name.Lookup is { } last && (!last.IsCompleted || options.NetworkTime.GetElapsedTime(name.LookedUpAt) < s_fresh) ? last

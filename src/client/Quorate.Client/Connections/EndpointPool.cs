@@ -8,41 +8,56 @@ namespace Quorate.Client.Connections;
 /// <summary>
 /// The endpoints of a cluster. The pool gives each call an endpoint that is ready, or a degraded one if there is none. It
 /// connects to an endpoint only when a call would use it. If that is slow, it also tries the next endpoint and takes the first
-/// that responds (as in RFC 8305), so a dead or hung member delays a call only briefly.
+/// that responds (as in RFC 8305), so a dead or hung member delays a call only briefly. Once all preferred endpoints are
+/// unreachable, it adds the reserve of its <see cref="EndpointSources"/>, until one of the preferred ones is ready again.
 /// </summary>
 internal sealed class EndpointPool : IDisposable
 {
     private readonly EtcdClientOptions _options;
     private readonly ClientLog _log;
-    private readonly EndpointDnsTracker _book;
+    private readonly Lock _updating = new();
     private readonly CancellationTokenSource _disposed = new();
     private volatile Endpoint[] _endpoints = [];
-    private volatile IReadOnlyList<string> _names;
+    private volatile Endpoint[] _preferred = [];
+    private volatile Endpoint[] _reserve = [];
     private volatile Endpoint? _sticky;
     private TaskCompletionSource _changed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private uint _turn = uint.MaxValue;
     private int _isLost;
     private long _lostAt;
 
-    /// <param name="resolver">Resolves the endpoints; null for one that uses the system's name servers.</param>
-    public EndpointPool(EtcdClientOptions options, ClientLog log, EndpointResolver? resolver = null)
+    /// <param name="follower">Supplies the remembered members; null for a client that never moves.</param>
+    public EndpointPool(EtcdClientOptions options, ClientLog log, MemberFollower? follower = null)
     {
-        (_options, _log, _names) = (options, log, options.Endpoints);
-        Resolver = resolver ?? new EndpointResolver(options);
-        _book = new EndpointDnsTracker(options, Resolver, log, Use,
-            address => _endpoints.Any(each => each.Address == address && each.IsConnected));
-        _book.Use(_names);
+        (_options, _log) = (options, log);
+        Resolver = new EndpointResolver(options);
+        Sources = new EndpointSources(options, Resolver, log, follower, Update,
+            address => _endpoints.Any(each => each.Address == address && each.IsConnected), ReserveAnswersAsync);
+        Sources.Open();
     }
 
     public EndpointResolver Resolver { get; }
+
+    public EndpointSources Sources { get; }
 
     public int Count => _endpoints.Length;
 
     public IReadOnlyList<Endpoint> All => _endpoints;
 
-    public IReadOnlyList<string> Names => _names;
+    /// <summary>The endpoints of the reserve that have shown that they may be used; none unless the client has moved.</summary>
+    public IReadOnlyList<Endpoint> MovedTo => [.. _reserve.Where(each => each.IsConnected)];
 
-    public Uri FirstUri => _endpoints[0].Address.Uri;
+    /// <summary>The endpoints that calls go to now: those that were given or listed, or after a move the reserve.</summary>
+    public IReadOnlyList<string> Names =>
+        MovedTo.Count > 0 ? [.. _reserve.Select(each => each.Address.Url).Distinct()] : Sources.PreferredNames;
+
+    /// <summary>Like <see cref="Names"/>, but ignores what <c>UseMembersAsync</c> has listed.</summary>
+    public IReadOnlyList<string> GivenOrMovedTo => MovedTo.Count > 0 ? Names : Sources.OwnNames;
+
+    public Uri FirstUri => _preferred[0].Address.Uri;
+
+    /// <summary>Ends when the state of an endpoint may have changed, or the set of endpoints has.</summary>
+    public Task NextChange => Volatile.Read(ref _changed).Task;
 
     public bool HasReady => Array.Exists(_endpoints, each => each.State == EndpointState.Ready);
 
@@ -53,12 +68,21 @@ internal sealed class EndpointPool : IDisposable
     public ValueTask<Endpoint> NextAsync(Deadline deadline, CancellationToken cancellation)
     {
         ClusterConnection.ThrowIfDisposed(IsDisposed);
-        _book.RefreshIfOld();
+        Sources.RefreshIfOld();
+        TryToReturn();
         uint turn = _options.Balancing == Balancing.RoundRobin ? Interlocked.Increment(ref _turn) : 0;
         Endpoint[] endpoints = _endpoints;
         Endpoint first = endpoints[StartOf(endpoints, turn)];
         return first.State == EndpointState.Ready && first.Address.Priority == endpoints[0].Address.Priority
             ? new(Choose(first)) : new(WaitAsync(turn, deadline, cancellation));
+    }
+
+    /// <summary>Like <see cref="NextAsync"/>, but takes no turn and opens no connection if an endpoint is ready.</summary>
+    public ValueTask<Endpoint> AnyAsync(Deadline deadline, CancellationToken cancellation)
+    {
+        TryToReturn();
+        return Array.Find(_endpoints, each => each.State == EndpointState.Ready) is { } ready ? new(ready)
+            : new(WaitAsync(turn: 0, deadline, cancellation));
     }
 
     /// <summary>
@@ -114,16 +138,10 @@ internal sealed class EndpointPool : IDisposable
         .Where(each => each.State != EndpointState.Failed && !excluded.Contains(each))
         .MinBy(each => each.State != EndpointState.Ready);
 
-    /// <summary>Replaces the endpoints. Calls that are in flight at the old ones can finish.</summary>
-    public void Replace(IReadOnlyList<string> names)
-    {
-        _book.Use(names);
-        _names = names;
-    }
-
     public void Dispose()
     {
         _disposed.Cancel();
+        Sources.Dispose();
         Array.ForEach(_endpoints, endpoint => endpoint.Remove());
         WakeCalls();
     }
@@ -137,7 +155,8 @@ internal sealed class EndpointPool : IDisposable
 
     /// <summary>
     /// Chooses the error to report when no endpoint can be used. It prefers an informative failure, such as a rejected
-    /// certificate, to a plain socket error from an address where nothing listens.
+    /// certificate, to a plain socket error from an address where nothing listens. The caller passes only the preferred
+    /// endpoints, because the user knows those, and a certificate of the reserve must not make an outage look permanent.
     /// </summary>
     private static RpcException FailureOf(Endpoint[] endpoints) =>
         (endpoints.Where(each => each.State == EndpointState.Failed).Select(each => each.Failure!)
@@ -158,7 +177,7 @@ internal sealed class EndpointPool : IDisposable
         TimeSpan headStart = deadline.Left / 4 is { } share && share < _options.AttemptDelay ? share : _options.AttemptDelay;
         while (true)
         {
-            Task changed = Volatile.Read(ref _changed).Task;
+            Task changed = NextChange;
             cancellation.ThrowIfCancellationRequested();
             ClusterConnection.ThrowIfDisposed(IsDisposed);
             Endpoint[] endpoints = _endpoints;
@@ -177,9 +196,15 @@ internal sealed class EndpointPool : IDisposable
 
             bool haveAllFailed = endpoints.All(each => each.LastCheck > arrival && each.State == EndpointState.Failed
                 && !MayResume(each, deadline));
+            if (haveAllFailed)
+            {
+                // The last check has ended, but may not have brought in the reserve yet.
+                Update();
+            }
+
             if (deadline.HasPassed || (haveAllFailed && endpoints == _endpoints))
             {
-                throw FailureOf(endpoints);
+                throw FailureOf(_preferred);
             }
 
             await changed.WaitAsync(deadline.RetryPause, _options.NetworkTime, cancellation)
@@ -232,8 +257,32 @@ internal sealed class EndpointPool : IDisposable
         return null;
     }
 
+    /// <summary>While calls go to the reserve, checks each preferred endpoint again after its backoff.</summary>
+    private void TryToReturn()
+    {
+        if (_reserve.Length > 0)
+        {
+            foreach (Endpoint due in _preferred.Where(each => each.State == EndpointState.Idle || each.Age >= each.Backoff))
+            {
+                _ = due.CheckAsync();
+            }
+        }
+    }
+
+    /// <summary>Returns false only if the reserve is empty, or a fresh check of all its endpoints has reached none.</summary>
+    private async Task<bool> ReserveAnswersAsync()
+    {
+        if (!_reserve.Any(each => each.State == EndpointState.Ready))
+        {
+            await Task.WhenAll(_reserve.Select(each => each.CheckAsync())).ConfigureAwait(false);
+        }
+
+        return Sources.Reserve.Any(address => !_reserve.Any(each => each.Address == address && each.IsUnreachable));
+    }
+
     private void OnChanged(Endpoint endpoint)
     {
+        Update();
         WakeCalls();
         Endpoint[] endpoints = _endpoints;
         if (IsDisposed || !endpoints.Contains(endpoint))
@@ -259,25 +308,47 @@ internal sealed class EndpointPool : IDisposable
     private void WakeCalls() =>
         Interlocked.Exchange(ref _changed, new(TaskCreationOptions.RunContinuationsAsynchronously)).SetResult();
 
-    /// <summary>Applies a new list of addresses. Endpoints that are in both lists keep their connections.</summary>
-    private void Use(IEnumerable<EndpointAddress> addresses)
+    /// <summary>
+    /// Applies the current addresses, and decides whether the reserve is needed. Endpoints that stay keep their connections, and
+    /// calls that are in flight at the others can finish.
+    /// </summary>
+    private void Update()
     {
-        Endpoint[] before = _endpoints;
-        Endpoint[] now = [.. addresses.Distinct().OrderBy(address => address.Priority).Select(address =>
-            Array.Find(before, each => each.Address == address)
-                ?? new Endpoint(address, _options, _book, OnChanged, _disposed.Token))];
-        if (before.SequenceEqual(now))
+        Endpoint[] before, preferredBefore, now, preferred;
+        lock (_updating)
         {
-            return;
+            (before, preferredBefore) = (_endpoints, _preferred);
+            preferred = EndpointsAt(Sources.Preferred, before);
+            bool needsReserve = _reserve.Length > 0 ? !preferred.Any(each => each.State == EndpointState.Ready)
+                : preferred.All(each => each.IsUnreachable);
+            Endpoint[] reserve = needsReserve ? EndpointsAt(Sources.Reserve, before) : [];
+            now = [.. reserve, .. preferred];
+            (_preferred, _reserve) = (preferred, reserve);
+            if (before.SequenceEqual(now))
+            {
+                return;
+            }
+
+            _endpoints = now;
         }
 
-        _endpoints = now;
-        Endpoint[] removed = [.. before.Except(now)];
-        Array.ForEach(removed, endpoint => endpoint.Remove());
-        WakeCalls();
-        if (before.Length > 0 && removed is not [{ Address.Address: DnsEndPoint }])
+        foreach (Endpoint removed in before.Except(now))
         {
-            _log.EndpointsChanged(string.Join(", ", now.Select(endpoint => endpoint.Address)));
+            removed.Remove();
+        }
+
+        WakeCalls();
+        if (preferredBefore.Length > 0 && !preferredBefore.SequenceEqual(preferred)
+            && preferredBefore.Except(preferred).ToArray() is not [{ Address.Address: DnsEndPoint }])
+        {
+            _log.EndpointsChanged(string.Join(", ", preferred.Select(endpoint => endpoint.Address)));
         }
     }
+
+    private Endpoint[] EndpointsAt(EndpointAddress[] addresses, Endpoint[] known) =>
+    [
+        .. addresses.Distinct().OrderBy(address => address.Priority).Select(address =>
+            Array.Find(known, each => each.Address == address)
+                ?? new Endpoint(address, _options, Sources, OnChanged, _disposed.Token)),
+    ];
 }

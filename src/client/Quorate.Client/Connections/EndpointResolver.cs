@@ -1,14 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
-using DnsClient;
 using Quorate.Protocol.Transport;
 using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Client.Connections;
 
 /// <summary>Finds the addresses of endpoints: those of host names, and those in the SRV records of a domain.</summary>
-/// <param name="lookup">The client for SRV records; null for one that uses the system's name servers.</param>
-internal sealed class EndpointResolver(EtcdClientOptions options, ILookupClient? lookup = null)
+internal sealed class EndpointResolver(EtcdClientOptions options)
 {
     /// <summary>A placeholder that represents the discovery domain until its SRV records are resolved.</summary>
     private static readonly EndpointAddress s_domain = new(new Uri("dns://srv-records"), new DnsEndPoint("srv-records", 0), "");
@@ -56,7 +54,8 @@ internal sealed class EndpointResolver(EtcdClientOptions options, ILookupClient?
         if (name == s_domain)
         {
             IReadOnlyList<SrvMemberAddress> targets = await SrvDiscovery
-                .FindClientsAsync(options.DiscoveryDomain!, options.DiscoveryService, cancellation, lookup).ConfigureAwait(false);
+                .FindClientsAsync(options.DiscoveryDomain!, options.DiscoveryService, cancellation, options.SrvLookup)
+                .ConfigureAwait(false);
             _hasPlainRecords = targets.Any(target => IsPlain(target.Url));
             return [.. targets.Select(target => Parse(target.Url, target.Priority))];
         }

@@ -6,6 +6,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Quorate.Client.Connections;
 using Quorate.Client.Receiving;
 using Quorate.Protocol.Transport;
+using Quorate.Protocol.Transport.Issuing;
 using Quorate.Protocol.Transport.NameResolution;
 using Quorate.Protocol.Transport.Proxies;
 
@@ -35,6 +36,7 @@ public sealed record EtcdClientOptions
         {
             field = value ?? s_unset;
             HasEndpoints = !ReferenceEquals(field, s_unset);
+            (IsDerived, EndpointProfile) = (IsEffective, null);
         }
     } = s_unset;
 
@@ -52,9 +54,44 @@ public sealed record EtcdClientOptions
 
     /// <summary>
     /// The interval at which the client reads the list of members and uses the voters' client URLs as endpoints, also while it
-    /// makes no calls; null or zero to keep the endpoints. If all given endpoints use TLS, it skips URLs without TLS.
+    /// makes no calls; null or zero to keep the endpoints. If all given endpoints use TLS, it skips URLs without TLS. While
+    /// none of those URLs answers, it returns to the given endpoints.
     /// </summary>
     public TimeSpan? MemberRefresh { get; init; }
+
+    /// <summary>
+    /// Whether the client remembers the voters' client URLs, and uses them while none of its own endpoints answers. It learns
+    /// them only if one of its endpoints leads straight to a voter, and so not through a load balancer, a proxy or a replica. A
+    /// client that is made with <c>client.Options with { Endpoints = [url] }</c> always stays at that one member.
+    /// </summary>
+    public bool FollowsMembers { get; init; } = true;
+
+    /// <summary>
+    /// A file in which the client keeps the remembered members for its next start; null to keep them only in memory. The file
+    /// holds no secret. Give each set of endpoints a file of its own.
+    /// </summary>
+    public string? MemberCacheFile { get; init; }
+
+    /// <summary>
+    /// The follower of another client of the same cluster; null for one of its own. This client reports the member lists that it
+    /// sees to that follower, even if it never moves itself.
+    /// </summary>
+    internal MemberFollower? SharedFollower { get; init; }
+
+    /// <summary>Whether this is the backup or a proxy, which asks for the members often, and logs in for that.</summary>
+    internal bool IsService { get; init; }
+
+    /// <summary>Gets the URL of the remembered member to which the client has moved, in programs that have no logger.</summary>
+    internal Action<string>? ReportMove { get; init; }
+
+    /// <summary>The profile that has supplied <see cref="Endpoints"/>, and is watched for edits; null for none.</summary>
+    internal ClientProfile? EndpointProfile { get; init; }
+
+    /// <summary>Whether these are the options of an existing client, or a copy of them.</summary>
+    internal bool IsEffective { get; init; }
+
+    /// <summary>Whether these are the options of an existing client, but with other endpoints.</summary>
+    internal bool IsDerived { get; private init; }
 
     /// <summary>How the client chooses the member for a call.</summary>
     public Balancing Balancing { get; init; }
@@ -116,9 +153,9 @@ public sealed record EtcdClientOptions
 
     /// <summary>
     /// The path of a profile from <c>etcdctl cluster init</c> or <c>cluster issue</c>, which has endpoints, CAs and credentials.
-    /// <see cref="Endpoints"/> and <see cref="Tls"/> override their parts of it. The client reads the CAs and the credentials
-    /// again for each connection. The client's constructor throws an <see cref="IOException"/> if the file is unreadable or
-    /// invalid.
+    /// <see cref="Endpoints"/> and <see cref="Tls"/> override their parts of it. The client reads the file again for each
+    /// connection, and so notices edited endpoints and a renewed certificate. The client's constructor throws an
+    /// <see cref="IOException"/> if the file is unreadable or invalid.
     /// </summary>
     public string? Profile { get; init; }
 
@@ -181,6 +218,9 @@ public sealed record EtcdClientOptions
 
     /// <summary>Finds the addresses of a host name.</summary>
     internal Func<string, CancellationToken, Task<IPAddress[]>> Lookup { get; init; } = HostLookup.FindAsync;
+
+    /// <summary>The client for SRV records; null for one that uses the system's name servers.</summary>
+    internal DnsClient.ILookupClient? SrvLookup { get; init; }
 
     /// <summary>How long a call waits for an endpoint to connect before it also tries the next one.</summary>
     internal TimeSpan AttemptDelay { get; init; } = Dialer.AttemptDelay;

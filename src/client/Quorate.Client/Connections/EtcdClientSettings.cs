@@ -64,6 +64,12 @@ public sealed class EtcdClientSettings
     /// <inheritdoc cref="EtcdClientOptions.MemberRefresh"/>
     public TimeSpan? MemberRefresh { get; set; }
 
+    /// <inheritdoc cref="EtcdClientOptions.FollowsMembers"/>
+    public bool? FollowsMembers { get; set; }
+
+    /// <inheritdoc cref="EtcdClientOptions.MemberCacheFile"/>
+    public string? MemberCacheFile { get; set; }
+
     /// <inheritdoc cref="EtcdClientOptions.Balancing"/>
     public Balancing? Balancing { get; set; }
 
@@ -116,6 +122,8 @@ public sealed class EtcdClientSettings
             ConnectTimeout = ConnectTimeout ?? options.ConnectTimeout,
             AddressRefresh = AddressRefresh ?? options.AddressRefresh,
             MemberRefresh = MemberRefresh ?? options.MemberRefresh,
+            FollowsMembers = FollowsMembers ?? options.FollowsMembers,
+            MemberCacheFile = MemberCacheFile ?? options.MemberCacheFile,
             Balancing = Balancing ?? options.Balancing,
             WaitsForMember = WaitsForMember ?? options.WaitsForMember,
             NeverReadsBackwards = NeverReadsBackwards ?? options.NeverReadsBackwards,

@@ -9,4 +9,7 @@ internal interface ICallTransport
     DateTime UtcNow { get; }
 
     CallInvoker Connect(EndpointAddress address);
+
+    /// <param name="lost">To be called when the connection breaks, by a transport that models that.</param>
+    CallInvoker Connect(EndpointAddress address, Action lost) => Connect(address);
 }

@@ -17,13 +17,14 @@ namespace Quorate.Client.Connections;
 /// <param name="advertised">The client URLs of all members.</param>
 internal sealed class LoopbackRule(IEnumerable<EndpointAddress> own, IEnumerable<string> advertised)
 {
-    private readonly bool _runsHere = own.Where(address => LocalNameOf(address.Address) is not null)
+    /// <summary>Whether the members run on this host.</summary>
+    public bool RunsHere { get; } = own.Where(address => LocalNameOf(address.Address) is not null)
         .Any(address => advertised.Select(PlaceOf).OfType<EndPoint>().Any(place => Matches(address, place)));
 
     /// <summary>Whether a URL is a loopback or unspecified address, localhost or a Unix socket.</summary>
     public static bool LeadsToOwnHost(string url) => LocalNameOf(PlaceOf(url)) is not null;
 
-    public bool Allows(string url) => _runsHere || !LeadsToOwnHost(url);
+    public bool Allows(string url) => RunsHere || !LeadsToOwnHost(url);
 
     private static bool Matches(EndpointAddress address, EndPoint place) => LocalNameOf(address.Address) == LocalNameOf(place)
         || (place is DnsEndPoint name && name.Host == address.Uri.DnsSafeHost && name.Port == address.Uri.Port);

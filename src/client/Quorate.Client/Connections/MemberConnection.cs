@@ -61,7 +61,7 @@ internal sealed class MemberConnection
         (_address, _options, _lost) = (address, options, lost);
         _security = new EndpointTls(options.Tls);
         GuardedChannel? channel = options.Transport is null ? CreateChannel() : null;
-        _bareCalls = channel?.Calls ?? options.Transport!.Connect(address);
+        _bareCalls = channel?.Calls ?? options.Transport!.Connect(address, () => lost(this));
         _calls = options.MaxSendBytes is { } limit ? _bareCalls.Intercept(new SendLimitInterceptor(limit)) : _bareCalls;
         _calls = _calls.Intercept([.. options.Interceptors]);
         _observedCalls = _calls.Intercept(new TelemetryInterceptor(address.Uri));
@@ -73,6 +73,9 @@ internal sealed class MemberConnection
     }
 
     public CallInvoker Calls => ClientTelemetry.IsObserved ? _observedCalls : _calls;
+
+    /// <summary>The invoker for calls that the client makes for itself, which telemetry leaves out.</summary>
+    public CallInvoker OwnCalls => _calls;
 
     /// <summary>
     /// The invoker for streaming calls. A server-streaming call, such as a snapshot, cannot resume elsewhere, so it keeps this

@@ -6,5 +6,7 @@ namespace Quorate.Client.Connections;
 /// <param name="IsSecure">The record belongs to the service for TLS.</param>
 internal sealed record SrvMemberAddress(string Host, int Port, int Priority, int Weight, bool IsSecure)
 {
-    public string Url => $"{(IsSecure ? "https" : "http")}://{Host}:{Port}";
+    public string Authority => Host.Contains(':', StringComparison.Ordinal) ? $"[{Host}]:{Port}" : $"{Host}:{Port}";
+
+    public string Url => $"{(IsSecure ? "https" : "http")}://{Authority}";
 }

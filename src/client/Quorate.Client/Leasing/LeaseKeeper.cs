@@ -176,6 +176,7 @@ internal sealed class LeaseKeeper(ClusterConnection connection) : IAsyncDisposab
             {
                 // No error may end the loop, because nothing would then renew the client's leases, including future ones.
                 (failure, refusal) = (CallFailure.Reason(error), AsLastingRefusal(error));
+                connection.NoteMembersIn(error);
             }
 
             if (failure is not null && !_closing.IsCancellationRequested)

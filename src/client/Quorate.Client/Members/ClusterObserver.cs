@@ -173,7 +173,7 @@ internal sealed class ClusterObserver(ClusterConnection client) : IAsyncDisposab
     /// </summary>
     private string?[] UrlsToAsk()
     {
-        IEnumerable<string?> own = client.Options.Endpoints;
+        IEnumerable<string?> own = client.Endpoints.GivenOrMovedTo;
         own = client.Options.DiscoveryDomain is null ? own : [null];
         return [.. _list!.Members.SelectMany(member => member.ClientURLs).Concat(own).Distinct()];
     }

@@ -84,6 +84,7 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
         Endpoints = [EffectiveOptions.WithoutUser(url)],
         DiscoveryDomain = null,
         MemberRefresh = null,
+        SharedFollower = client.Follower,
         WaitsForMember = false,
         User = null,
         Password = null,

@@ -7,13 +7,14 @@ namespace Quorate.Client.Members;
 /// <summary>Lists the endpoints that a client was given, and their addresses, for callers that visit each of them.</summary>
 internal static class OwnEndpoints
 {
-    /// <summary>Returns the given endpoints, or the targets of the discovery domain's records.</summary>
+    /// <summary>Returns the given endpoints, the targets of the domain's records, or the members after a move.</summary>
     /// <exception cref="SocketException">The domain has no records.</exception>
     public static async Task<string[]> ListAsync(ClusterConnection client, CancellationToken cancellation)
     {
-        if (client.Options.DiscoveryDomain is null)
+        await client.SettleAsync(cancellation).ConfigureAwait(false);
+        if (client.Options.DiscoveryDomain is null || client.Endpoints.MovedTo.Count > 0)
         {
-            return [.. client.Options.Endpoints.Select(each => each.Trim()).Where(each => each.Length > 0).Distinct()];
+            return [.. client.Endpoints.GivenOrMovedTo.Select(each => each.Trim()).Where(each => each.Length > 0).Distinct()];
         }
 
         EndpointResolver resolver = client.Endpoints.Resolver;

@@ -17,6 +17,18 @@ internal sealed partial class ClientLog(ILogger logger)
     [LoggerMessage(15, LogLevel.Information, "The members of the cluster have the endpoints {Endpoints}")]
     public partial void MembersFound(string endpoints);
 
+    [LoggerMessage(50, LogLevel.Warning, "No endpoint answers, so the client uses members that it remembers, such as {Member}")]
+    public partial void Moved(string member);
+
+    [LoggerMessage(51, LogLevel.Information, "The client has returned to its endpoint {Endpoint}")]
+    public partial void Returned(string endpoint);
+
+    [LoggerMessage(52, LogLevel.Debug, "The members of the cluster could not be listed: {Reason}")]
+    public partial void MembersNotListed(string reason);
+
+    [LoggerMessage(53, LogLevel.Debug, "The file {Path} for remembered members cannot be used: {Reason}")]
+    public partial void MemberCacheFailed(string path, string reason);
+
     [LoggerMessage(3, LogLevel.Debug, "The names of the endpoints could not be looked up: {Reason}")]
     public partial void NamesNotFound(string reason);
 

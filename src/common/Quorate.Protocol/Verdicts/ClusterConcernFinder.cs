@@ -6,8 +6,9 @@ internal static class ClusterConcernFinder
     private static readonly Concern s_noMemory = new(ConcernKind.Alarm, 0,
         "The NOSPACE alarm blocks writes, because memory is full. It ends by itself once there is room");
 
-    private static readonly Concern s_noSpace = new(ConcernKind.Alarm, 0, "The NOSPACE alarm blocks writes. Compact and "
-        + "defragment, free disk space, or raise the quota. If the alarm remains, disarm it", "etcdctl alarm disarm");
+    private static readonly Concern s_noSpace = new(ConcernKind.Alarm, 0, "The NOSPACE alarm blocks writes. Delete keys that "
+        + "you no longer need, compact and defragment, free disk space, or raise the quota. If the alarm remains, disarm it",
+        "etcdctl alarm disarm");
 
     public static bool IsNoSpaceAlarm(Concern concern) => concern == s_noSpace || concern == s_noMemory;
 

@@ -20,8 +20,12 @@ internal sealed class RevisionTimes(params IReadOnlyList<(long Seconds, long Rev
     /// Fetches the marks (pairs of a time and a revision) from all endpoints of the client. An endpoint that does not answer
     /// contributes none, which is no error.
     /// </summary>
-    public static async Task<RevisionTimes> ReadAsync(EtcdClient client, CancellationToken cancellation) => new([.. await Task
-        .WhenAll(client.Options.Endpoints.Select(endpoint => AskAsync(client, endpoint, cancellation))).ConfigureAwait(false)]);
+    public static async Task<RevisionTimes> ReadAsync(EtcdClient client, CancellationToken cancellation)
+    {
+        await client.Connection.SettleAsync(cancellation).ConfigureAwait(false);
+        return new([.. await Task.WhenAll(client.Connection.Endpoints.GivenOrMovedTo
+            .Select(endpoint => AskAsync(client, endpoint, cancellation))).ConfigureAwait(false)]);
+    }
 
     /// <summary>The number of endpoints that have reported a revision from before the given time.</summary>
     public int MembersAt(DateTimeOffset time) => members.Count(own => own.Any(mark => mark.Seconds < time.ToUnixTimeSeconds()));

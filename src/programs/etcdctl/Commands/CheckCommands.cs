@@ -188,7 +188,8 @@ internal static class CheckCommands
     /// <summary>Returns the resident memory of the first endpoint in bytes, from its metrics; null if that fails.</summary>
     internal static async Task<double?> MemoryAsync(EtcdClient client)
     {
-        byte[]? metrics = await MemberHttp.TryGetAsync(client.Connection, client.Options.Endpoints[0], "/metrics", default)
+        string endpoint = client.Connection.Endpoints.GivenOrMovedTo[0];
+        byte[]? metrics = await MemberHttp.TryGetAsync(client.Connection, endpoint, "/metrics", default)
             .ConfigureAwait(false);
         string? line = Encoding.UTF8.GetString(metrics ?? []).Split('\n').FirstOrDefault(each =>
             each.StartsWith("process_resident_memory_bytes ", StringComparison.Ordinal));

@@ -21,6 +21,13 @@ internal sealed record CtlCommand(string Path, string Usage, string Description,
         _ => true,
     };
 
+    public CommandLifetime Lifetime(FlagSet flags) => Words switch
+    {
+        ["watch" or "lock" or "elect" or "make-mirror" or "console"] => CommandLifetime.Long,
+        ["lease", "keep-alive"] when !flags.Get(LeaseCommands.Once) => CommandLifetime.Long,
+        _ => CommandLifetime.Short,
+    };
+
     public static TimeSpan? ExplicitTimeout(FlagSet flags) =>
         flags.IsSet(ConnectionFlags.CommandTimeout) && flags.Get(ConnectionFlags.CommandTimeout) is { Ticks: > 0 } timeout
             ? timeout : null;

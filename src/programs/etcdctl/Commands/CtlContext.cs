@@ -71,6 +71,17 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     /// </summary>
     public Task<IReadOnlyList<string>> TargetsAsync() => Connection.FindEndpointsAsync();
 
+    /// <summary>Returns the targets, or the remembered members if the command may move to those and no target answers.</summary>
+    public async Task<IReadOnlyList<string>> FindCurrentTargetsAsync()
+    {
+        IReadOnlyList<string> targets = await TargetsAsync().ConfigureAwait(false);
+        await using var cluster =
+            new ClusterConnection(Connection.Following(Connection.ToOptions(targets), CommandLifetime.Short, Variable));
+        cluster.Follower?.Start();
+        await cluster.SettleAsync(CancellationToken.None).ConfigureAwait(false);
+        return cluster.Endpoints.Names;
+    }
+
     /// <summary>
     /// Creates a client for the given endpoints, or else for those of the command, and logs in if there is a user. It first
     /// checks the output format, so that a wrong one fails before any call.
@@ -86,11 +97,12 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     {
         _ = Printer;
         EtcdClient client = CreateClient(Connection, endpoints ?? await TargetsAsync().ConfigureAwait(false),
-            rotates ? Balancing.RoundRobin : Balancing.Sticky, adjust: adjust);
+            rotates ? Balancing.RoundRobin : Balancing.Sticky, adjust: adjust, isForCluster: endpoints is null);
 
         // If one of several members hangs, the login needs time to give up on it and try another. The default of --dial-timeout
         // is too short for that.
-        if (client.Options.Endpoints.Count > 1 && !flags.IsSet(ConnectionFlags.DialTimeout))
+        bool hasChoice = client.Options.Endpoints.Count > 1 || client.Connection.Follower?.Members.Known is not null;
+        if (hasChoice && !flags.IsSet(ConnectionFlags.DialTimeout))
         {
             wait = Max(wait, CommandTimeout);
         }
@@ -113,7 +125,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
             await (await ConnectAsync().ConfigureAwait(false)).DisposeAsync().ConfigureAwait(false);
         }
 
-        EtcdClient client = CreateClient(Connection, [endpoint]);
+        EtcdClient client = CreateClient(Connection, [endpoint], isForCluster: false);
         client.Connection.Token = _token ?? client.Connection.Token;
         return client;
     }
@@ -137,14 +149,22 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
         return client;
     }
 
+    /// <param name="isForCluster">False if the command means the members at these targets, and no others.</param>
     private EtcdClient CreateClient(ConnectionFlags connection, IReadOnlyList<string> targets,
-        Balancing balancing = Balancing.RoundRobin, bool waits = true, Func<EtcdClientOptions, EtcdClientOptions>? adjust = null)
+        Balancing balancing = Balancing.RoundRobin, bool waits = true, Func<EtcdClientOptions, EtcdClientOptions>? adjust = null,
+        bool isForCluster = true)
     {
         EtcdClientOptions options = connection.ToOptions(targets);
-        Watch(targets, (FileTlsOptions?)options.Tls, new ConnectionCheck(connection.Names, options.Proxies));
+        if (isForCluster)
+        {
+            options = connection.Following(options, command.Lifetime(flags), Variable);
+        }
+
         TimeSpan? timeout = command.HasTimeout(flags) ? CommandTimeout : null;
         options = options with { Balancing = balancing, CallTimeout = timeout, WaitsForMember = waits };
-        return new EtcdClient(adjust?.Invoke(options) ?? options);
+        var client = new EtcdClient(adjust?.Invoke(options) ?? options);
+        Watch(client, targets, (FileTlsOptions?)options.Tls, new ConnectionCheck(connection.Names, options.Proxies));
+        return client;
     }
 
     /// <summary>Whether a member answers at an endpoint in time. A refusal counts as an answer.</summary>
@@ -152,7 +172,7 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     {
         var anonymous = new ConnectionFlags(flags, Proxies, askPassword: () => "", ConnectionFlags.Own);
         await using EtcdClient client = CreateClient(anonymous, [endpoint], waits: false,
-            adjust: options => options with { CallTimeout = limit, User = null, Password = null });
+            adjust: options => options with { CallTimeout = limit, User = null, Password = null }, isForCluster: false);
         try
         {
             await WaitForMemberAsync(client, CancellationToken.None).ConfigureAwait(false);
@@ -246,25 +266,26 @@ internal sealed class CtlContext(CtlCommand command, FlagSet flags, IReadOnlyLis
     /// <summary>
     /// Remembers the endpoints and TLS options of a client for <c>ExplainAsync</c>. A command without a time limit could wait
     /// silently forever, so for such a command it checks the endpoints once after --dial-timeout, and prints the causes if none
-    /// of them can be reached.
+    /// of them can be reached and the client has not moved.
     /// </summary>
-    private void Watch(IReadOnlyList<string> endpoints, FileTlsOptions? tls, ConnectionCheck check)
+    private void Watch(EtcdClient client, IReadOnlyList<string> endpoints, FileTlsOptions? tls, ConnectionCheck check)
     {
         _connections.Add((endpoints, tls, check));
         if (!command.HasTimeout(flags))
         {
-            _ = WarnAsync(endpoints, tls, check, _ended.Token);
+            _ = WarnAsync(client, endpoints, tls, check, _ended.Token);
         }
     }
 
-    private async Task WarnAsync(IReadOnlyList<string> endpoints, FileTlsOptions? tls, ConnectionCheck check,
+    private async Task WarnAsync(EtcdClient client, IReadOnlyList<string> endpoints, FileTlsOptions? tls, ConnectionCheck check,
         CancellationToken ended)
     {
         await Task.Delay(Max(flags.Get(ConnectionFlags.DialTimeout), TimeSpan.FromSeconds(1)), ended)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         string?[] causes = ended.IsCancellationRequested ? [null]
             : await check.FindCausesAsync(endpoints, tls, ended).ConfigureAwait(false);
-        if (causes.All(cause => cause is not null) && !ended.IsCancellationRequested)
+        if (causes.All(cause => cause is not null) && client.Connection.Endpoints.MovedTo.Count == 0
+            && !ended.IsCancellationRequested)
         {
             await Console.Error.WriteLineAsync($"Waiting for a member: {string.Join("; ", causes)}").ConfigureAwait(false);
         }

@@ -108,7 +108,7 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
     /// </summary>
     private string?[] Urls() => [null, .. (_list?.Members ?? []).Where(member => !member.IsLearner)
         .SelectMany(voter => DialableUrls.Of(voter.ClientURLs, voter.PeerURLs))
-        .Union(client.Options.DiscoveryDomain is null ? client.Options.Endpoints : [])];
+        .Union(client.Options.DiscoveryDomain is null ? client.Connection.Endpoints.GivenOrMovedTo : [])];
 
     private async Task<DrainResponse> AskAsync(DirectMemberCalls direct)
     {

@@ -38,6 +38,7 @@ internal static class SnapshotCommand
         string path = context.Arguments[0];
         try
         {
+            endpoints = await context.FindCurrentTargetsAsync().ConfigureAwait(false);
             endpoints = endpoints.Count > 1 ? [await ChooseAsync(context, endpoints).ConfigureAwait(false)] : endpoints;
             string version = await DownloadAsync(context, endpoints, path).ConfigureAwait(false);
             Log("saved", ("path", path));

@@ -3,6 +3,7 @@ using Quorate.Backup.Archive;
 using Quorate.Backup.Capture;
 using Quorate.Backup.Stores;
 using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Diagnostics.Metrics;
 using Quorate.Diagnostics.Processes;
@@ -53,11 +54,10 @@ internal static class BackupRunCommand
             throw CommandException.BadArguments("backup run takes no arguments: the folder is named by --to");
         }
 
-        EtcdClientOptions cluster =
-            await ConnectionFlagReader.ReadAsync(flags, Environment.GetEnvironmentVariable).ConfigureAwait(false);
-        EtcdClientOptions[] members = [.. cluster.Endpoints.Select(endpoint => cluster with { Endpoints = [endpoint] })];
+        EtcdClientOptions cluster = await ConnectionFlagReader
+            .ReadAsync(flags, Environment.GetEnvironmentVariable, CommandLifetime.Service).ConfigureAwait(false);
         TimeSpan interval = flags.Get(s_saveInterval);
-        var options = new BackupRunOptions(members, interval > s_shortestInterval ? interval : s_shortestInterval,
+        var options = new BackupRunOptions(cluster, interval > s_shortestInterval ? interval : s_shortestInterval,
             flags.Get(s_baseInterval),
             flags.Get(s_keep) is { Length: > 0 } keep ? ParseDays(s_keep.Name, keep) : null);
         using var ended = new CancellationTokenSource();
@@ -71,7 +71,8 @@ internal static class BackupRunCommand
         ProcessWatchdog.Start(UtlContext.Log);
         await using IAsyncDisposable? server = flags.Get(s_metricsAddr) is { Length: > 0 } address
             ? await MetricsServer.StartAsync(address, report.Metrics).ConfigureAwait(false) : null;
-        await new BackupRunner(store, options, report).RunAsync(ended.Token).ConfigureAwait(false);
+        cluster = cluster with { ReportMove = member => report.Warn(MemberFollower.MoveText, ("member", member)) };
+        await new BackupRunner(store, options with { Cluster = cluster }, report).RunAsync(ended.Token).ConfigureAwait(false);
         report.Info("ended", ("saved-revision", (long)report.Revision.Value));
         return ExitCodes.Success;
 

@@ -13,7 +13,8 @@ internal static class ConnectionFlagReader
 {
     /// <param name="environment">Returns the value of a variable such as ETCDCTL_PASSWORD. Flags take precedence.</param>
     /// <exception cref="CommandException">The flags contradict each other, or name files that cannot be read.</exception>
-    public static async Task<EtcdClientOptions> ReadAsync(FlagSet flags, Func<string, string?> environment)
+    public static async Task<EtcdClientOptions> ReadAsync(FlagSet flags, Func<string, string?> environment,
+        CommandLifetime lifetime = CommandLifetime.Short)
     {
         // --discovery-srv takes precedence over other endpoints. Its variable is therefore ignored if the command line names the
         // cluster, or the command could go to another cluster than the user has asked for.
@@ -46,6 +47,7 @@ internal static class ConnectionFlagReader
 
         var connection = new ConnectionFlags(flags, WebProxies.FromEnvironment((_, _) => { }), () =>
             throw CommandException.BadArguments("the user has no password: set the variable ETCDCTL_PASSWORD, or --password"));
-        return connection.ToOptions(await connection.FindEndpointsAsync().ConfigureAwait(false));
+        EtcdClientOptions options = connection.ToOptions(await connection.FindEndpointsAsync().ConfigureAwait(false));
+        return connection.Following(options, lifetime, environment);
     }
 }

@@ -25,7 +25,8 @@ internal static class MemberSurvey
         var callable = new CallableUrls(client);
         callable.Learn(list);
         string[] urls =
-            [.. list.Members.SelectMany(member => member.ClientURLs).Where(callable.Allows).Union(client.Options.Endpoints)];
+            [.. list.Members.SelectMany(member => member.ClientURLs).Where(callable.Allows)
+                .Union(client.Endpoints.GivenOrMovedTo)];
 
         // Several members may share the URL of a load balancer. Each round opens new connections, which may lead to members that
         // have not responded yet.
@@ -49,7 +50,7 @@ internal static class MemberSurvey
         }
 
         return responses.Count == 0 && errors.OrderBy(each => each.Value.IsTransient)
-            .ThenBy(each => !client.Options.Endpoints.Contains(each.Key)).FirstOrDefault().Value is { } refusal
+            .ThenBy(each => !client.Endpoints.GivenOrMovedTo.Contains(each.Key)).FirstOrDefault().Value is { } refusal
             ? throw new EtcdException(refusal.Code, TextOf(refusal), refusal)
             : [.. list.Members.Select(member => (member, responses.GetValueOrDefault(member.ID), ErrorOf(member)))];
 

@@ -30,7 +30,9 @@ internal static class SpaceUseReader
     public static async Task<SpaceResponse> ReadAsync(EtcdClient client, SpaceRequest request, TimeSpan? scanTimeout,
         CancellationToken cancellation)
     {
-        List<EtcdClient> members = client.Options.Endpoints.Count <= 1 ? [client] : [.. client.Options.Endpoints.Select(Connect)];
+        await client.Connection.SettleAsync(cancellation).ConfigureAwait(false);
+        IReadOnlyList<string> endpoints = client.Connection.Endpoints.GivenOrMovedTo;
+        List<EtcdClient> members = endpoints.Count <= 1 ? [client] : [.. endpoints.Select(Connect)];
         try
         {
             return await ReadAnyAsync(members, request, scanTimeout ?? s_scanTimeout, cancellation).ConfigureAwait(false);

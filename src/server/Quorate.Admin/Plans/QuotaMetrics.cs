@@ -25,7 +25,7 @@ internal static class QuotaMetrics
         }
         catch (EtcdException error)
         {
-            metrics = error.Code == StatusCode.Unimplemented && client.Options.Endpoints is [var first, ..]
+            metrics = error.Code == StatusCode.Unimplemented && client.Connection.Endpoints.GivenOrMovedTo is [var first, ..]
                 ? await MemberHttp.TryGetAsync(client.Connection, first, Path, cancellation).ConfigureAwait(false) : null;
         }
 

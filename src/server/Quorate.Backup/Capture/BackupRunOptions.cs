@@ -3,12 +3,11 @@ using Quorate.Client;
 namespace Quorate.Backup.Capture;
 
 /// <summary>The settings of "etcdutl backup run".</summary>
-/// <param name="Sources">The client options for each member that the backup may follow, one entry per endpoint.</param>
+/// <param name="Cluster">The client options, whose endpoints are the members that the backup may follow.</param>
 /// <param name="SaveInterval">How often the received changes are saved as a segment.</param>
 /// <param name="BaseInterval">The time between two base snapshots.</param>
 /// <param name="Keep">How far back every moment must stay restorable; null to keep everything forever.</param>
-internal sealed record BackupRunOptions(IReadOnlyList<EtcdClientOptions> Sources, TimeSpan SaveInterval, TimeSpan BaseInterval,
-    TimeSpan? Keep)
+internal sealed record BackupRunOptions(EtcdClientOptions Cluster, TimeSpan SaveInterval, TimeSpan BaseInterval, TimeSpan? Keep)
 {
     /// <summary>The host's clock, and all timers.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;

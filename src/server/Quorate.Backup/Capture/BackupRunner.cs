@@ -32,7 +32,8 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
     public async Task RunAsync(CancellationToken cancellation)
     {
         var catalog = BackupCatalog.LoadClaimed(store);
-        var run = new BackupRunContext(store, options, report, new BackupClock(options.Time, catalog));
+        await using var sources = new BackupSources(options.Cluster);
+        var run = new BackupRunContext(store, options, report, new BackupClock(options.Time, catalog)) { Sources = sources };
         ReportState(catalog);
         DeleteLeftovers(catalog);
         await using (run.Retention.ConfigureAwait(false))
@@ -58,13 +59,15 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
     private async Task FollowInTurnAsync(BackupRunContext run, CancellationToken cancellation)
     {
         TimeSpan pause = RetryPause.First;
-        for (int member = 0; !cancellation.IsCancellationRequested; member = (member + 1) % options.Sources.Count)
+        for (int turn = 0; !cancellation.IsCancellationRequested; turn++)
         {
+            string endpoint = await run.Sources.ChooseAsync(turn, cancellation).ConfigureAwait(false);
+            EtcdClientOptions member = run.Sources.OptionsFor(endpoint);
             long started = options.Time.GetTimestamp();
             Exception? ofStore = null;
             try
             {
-                await FollowAsync(run, member, cancellation).ConfigureAwait(false);
+                await FollowUntilDroppedAsync(run, member, cancellation).ConfigureAwait(false);
             }
             catch (SeriesLostException error)
             {
@@ -78,7 +81,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
             {
                 return;
             }
-            catch (EtcdException error) when (!_hasConnected && !error.IsTransient && ++_refusals >= options.Sources.Count)
+            catch (EtcdException error) when (!_hasConnected && !error.IsTransient && ++_refusals >= run.Sources.Endpoints.Count)
             {
                 if (await FindAdviceAsync(error, member).ConfigureAwait(false) is { } advice)
                 {
@@ -90,7 +93,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
             catch (Exception error) when (error is EtcdException or RpcException or OperationCanceledException)
             {
                 string text = (error as RpcException)?.Status.Detail ?? error.Message;
-                _failures.Add("source", $"cannot follow {options.Sources[member].Endpoints[0]}",
+                _failures.Add("source", $"cannot follow {endpoint}",
                     await FindAdviceAsync(error, member).ConfigureAwait(false) is { } advice ? $"{text}. {advice}" : text);
             }
             catch (Exception error) when (!cancellation.IsCancellationRequested
@@ -112,12 +115,31 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
         }
     }
 
-    private async Task<string?> FindAdviceAsync(Exception error, int member) => ReservedRoleAdvice.IsDenial(error)
-        ? await ReservedRoleAdvice.FindAsync(options.Sources[member], token: null).ConfigureAwait(false) : null;
+    private static async Task<string?> FindAdviceAsync(Exception error, EtcdClientOptions member) =>
+        ReservedRoleAdvice.IsDenial(error) ? await ReservedRoleAdvice.FindAsync(member, token: null).ConfigureAwait(false) : null;
 
-    private async Task FollowAsync(BackupRunContext run, int member, CancellationToken cancellation)
+    private async Task FollowUntilDroppedAsync(BackupRunContext run, EtcdClientOptions member, CancellationToken cancellation)
     {
-        await using var source = new SourceMember(options.Sources[member]);
+        using var left = CancellationTokenSource.CreateLinkedTokenSource(cancellation);
+        Task dropped = run.Sources.WaitUntilDroppedAsync(member.Endpoints[0], left.Token);
+        Task following = FollowAsync(run, member, left.Token);
+        await Task.WhenAny(dropped, following).ConfigureAwait(false);
+        await left.CancelAsync().ConfigureAwait(false);
+        await dropped.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        try
+        {
+            await following.ConfigureAwait(false);
+        }
+        catch (Exception error) when (dropped.IsCompletedSuccessfully
+            && error is OperationCanceledException or EtcdException or RpcException)
+        {
+            report.Info("leaving a member for the backup's own endpoints", ("endpoint", member.Endpoints[0]));
+        }
+    }
+
+    private async Task FollowAsync(BackupRunContext run, EtcdClientOptions member, CancellationToken cancellation)
+    {
+        await using var source = new SourceMember(member);
         await source.ReadHeadAsync(cancellation).ConfigureAwait(false);
         _hasConnected = true;
 
@@ -125,7 +147,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
         // content of the store which series to use.
         if (_open is not null && _lost is null)
         {
-            await ContinueAsync(run, member, source, _open, cancellation).ConfigureAwait(false);
+            await ContinueAsync(run, source, _open, cancellation).ConfigureAwait(false);
         }
 
         await run.Queue.Drained.WaitAsync(cancellation).ConfigureAwait(false);
@@ -134,7 +156,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
             ?? await OpenOrBeginAsync(run, source, cancellation).ConfigureAwait(false);
         if (_open is not null)
         {
-            await ContinueAsync(run, member, source, _open, cancellation).ConfigureAwait(false);
+            await ContinueAsync(run, source, _open, cancellation).ConfigureAwait(false);
         }
     }
 
@@ -165,8 +187,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
     }
 
     /// <summary>Follows the cluster until something fails. Returns only if the cluster does not continue the series.</summary>
-    private async Task ContinueAsync(BackupRunContext run, int member, SourceMember source, OpenSeries series,
-        CancellationToken cancellation)
+    private async Task ContinueAsync(BackupRunContext run, SourceMember source, OpenSeries series, CancellationToken cancellation)
     {
         await run.Queue.WaitForSpaceAsync(cancellation).ConfigureAwait(false);
 
@@ -185,7 +206,7 @@ internal sealed class BackupRunner(IBackupStore store, BackupRunOptions options,
 
         BackupTime now = run.Clock.Now;
         using var writer = new SegmentWriter(store, series.Head, end, series.Number, now);
-        await using var jobs = new DatabaseScanJobRunner(run, member, series, writer, head.Revision);
+        await using var jobs = new DatabaseScanJobRunner(run, source.Endpoint, series, writer, head.Revision);
         _failures.Reset();
         report.IsConnected.Set(1);
         report.Info("following the cluster", ("endpoint", source.Endpoint), ("cluster-id", head.ClusterId.ToString("x")),

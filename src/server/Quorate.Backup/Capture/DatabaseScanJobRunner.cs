@@ -12,13 +12,12 @@ namespace Quorate.Backup.Capture;
 /// hashes. Changes continue to be received meanwhile, because the cluster might compact them before a job ends. A job is
 /// cancelled when the watch ends, because the cluster may have been replaced after that.
 /// </summary>
-/// <param name="member">
-/// The index of the followed member in <c>BackupRunOptions.Sources</c>. A job uses that member, and moves on to the next one
-/// after each failure.
+/// <param name="followed">
+/// The endpoint of the followed member. A job uses that member, and moves on to the next one after each failure.
 /// </param>
 /// <param name="first">The revision that the cluster had when the backup connected. No earlier one is hashed.</param>
-internal sealed class DatabaseScanJobRunner(BackupRunContext run, int member, OpenSeries series, SegmentWriter writer, long first)
-    : IAsyncDisposable
+internal sealed class DatabaseScanJobRunner(BackupRunContext run, string followed, OpenSeries series, SegmentWriter writer,
+    long first) : IAsyncDisposable
 {
     private const long HashInterval = 3_600_000;
 
@@ -156,7 +155,8 @@ internal sealed class DatabaseScanJobRunner(BackupRunContext run, int member, Op
 
     private void Start(JobBackoff pace, Func<SourceMember, long, Task<Result>> job)
     {
-        EtcdClientOptions options = run.Options.Sources[(member + pace.Failures) % run.Options.Sources.Count];
+        string[] endpoints = [followed, .. run.Sources.Endpoints.Except([followed])];
+        EtcdClientOptions options = run.Sources.OptionsFor(endpoints[pace.Failures % endpoints.Length]);
         (long revision, Sample sample) = (writer.Revision, writer.Position.Sample.Clone());
         Run(pace, options.Endpoints[0], async () =>
         {

@@ -6,7 +6,7 @@ using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Diagnostics.Systemd;
 using Quorate.Http.Listening;
-using Quorate.Protocol.Transport.NameResolution;
+using Quorate.Protocol.Transport;
 using Quorate.Proxy.Commands;
 
 namespace Quorate.Proxy.Gateway;
@@ -16,8 +16,6 @@ namespace Quorate.Proxy.Gateway;
 /// </summary>
 internal static class GatewayCommand
 {
-    private const int NoPort = -1;
-
     private static readonly TimeSpan s_defaultRetry = TimeSpan.FromMinutes(5);
 
     public static SubCommand Command { get; } = new("gateway", "start the gateway",
@@ -29,12 +27,15 @@ internal static class GatewayCommand
         EtcdLog log = EtcdLog.Default;
         log.Info("Running: ", ("args", (string[])["etcd", .. arguments]));
         IReadOnlyList<SrvMemberAddress> targets;
+        ClusterConnection? members;
         IPEndPoint place;
         try
         {
             targets = await MemberDiscovery.FindAsync(options.Discovery).ConfigureAwait(false) is { Count: > 0 } found ? found
-                : [.. options.Endpoints.Where(endpoint => endpoint.Length > 0).Select(Parse)];
-            place = await PlaceAsync(options.ListenAddress, targets).ConfigureAwait(false);
+                : [.. options.Endpoints.Where(endpoint => endpoint.Length > 0).Select(GatewayAddresses.Parse)];
+            members = Connect(options, targets, log);
+            place = await GatewayAddresses.PlaceAsync(options.ListenAddress, targets,
+                remembersMembers: members?.Follower?.Members.Known is not null, log).ConfigureAwait(false);
         }
         catch (GatewayException error)
         {
@@ -61,7 +62,14 @@ internal static class GatewayCommand
         }
 
         TimeSpan retry = options.RetryDelay;
-        var gateway = new TcpGateway(listener, targets, retry > TimeSpan.Zero ? retry : s_defaultRetry, TimeProvider.System, log);
+        var routes = new GatewayRoutes(targets, members);
+        var gateway = new TcpGateway(listener, routes, retry > TimeSpan.Zero ? retry : s_defaultRetry, TimeProvider.System, log);
+        if (members is not null)
+        {
+            var checks = new GatewayHealthChecks(members, routes, log);
+            Supervisor.ForProcess(log).Run("member-check", () => checks.RunAsync(CancellationToken.None), CancellationToken.None);
+        }
+
         ProcessWatchdog.Start(log);
         SystemdNotifier.Notify(log);
         log.Info("ready to proxy client requests", ("endpoints", targets.Select(target => $"{target.Host}:{target.Port}")));
@@ -69,74 +77,29 @@ internal static class GatewayCommand
         return ExitCodes.Success;
     }
 
-    /// <summary>Parses an endpoint. A scheme before the address and a path after it are ignored.</summary>
-    private static SrvMemberAddress Parse(string endpoint)
-    {
-        string address = endpoint.Contains("://", StringComparison.Ordinal)
-            ? endpoint[(endpoint.IndexOf("://", StringComparison.Ordinal) + 3)..].Split('/')[0] : endpoint;
-        return TryParse(address, out string host, out int port) ? new SrvMemberAddress(host, port, 0, 0, IsSecure: false)
-            : throw new GatewayException($"error parsing endpoint \"{endpoint}\"", endsLine: false);
-    }
-
-    private static bool TryParse(string address, out string host, out int port)
-    {
-        int colon = address.LastIndexOf(':');
-        host = colon < 0 ? "" : address[..colon].Trim('[', ']');
-
-        // An invalid port is not an error here. PlaceAsync reports it, for an endpoint only after resolving its host, as in etcd.
-        port = int.TryParse(address.AsSpan(colon + 1), out int number) ? number : NoPort;
-        return colon >= 0;
-    }
-
     /// <summary>
-    /// Returns the address to listen on. It must not be one of the endpoints, or the gateway would connect to itself.
+    /// Creates the client that finds the members; null if the gateway only forwards. Without a profile it has no login, and uses
+    /// TLS only for https endpoints.
     /// </summary>
-    private static async Task<IPEndPoint> PlaceAsync(string listen, IReadOnlyList<SrvMemberAddress> targets)
+    private static ClusterConnection? Connect(GatewayOptions options, IEnumerable<SrvMemberAddress> targets, EtcdLog log)
     {
-        if (targets.Count == 0)
+        string[] urls = options.Following.EndpointProfile?.Endpoints.ToArray()
+            ?? [.. targets.Select(target => target.Url).Where(url => ClientEndpoint.GetValidationError(url) is null)];
+        if (!options.Following.IsOn || urls.Length == 0)
         {
-            throw new GatewayException("no endpoints found");
+            return null;
         }
 
-        if (!TryParse(listen, out string host, out int port))
-        {
-            throw new GatewayException($"failed to validate listen address: {listen}");
-        }
-
-        Check(port, listen);
-        IPAddress[] own = host.Length == 0 ? [BoundSockets.Everywhere]
-            : await ResolveAsync(host, "listen").ConfigureAwait(false);
-        foreach (SrvMemberAddress target in targets)
-        {
-            IPAddress[] theirs = await ResolveAsync(target.Host, "endpoint").ConfigureAwait(false);
-            Check(target.Port, $"{target.Host}:{target.Port}");
-            if (target.Port == port && theirs.FirstOrDefault(own.Contains) is { } same)
-            {
-                throw new GatewayException($"SRV or endpoint ({target.Host}:{target.Port}->{same}:{port}) "
-                    + $"should not resolve to the gateway listen addr ({listen})");
-            }
-        }
-
-        return new ListeningEndPoint(HostLookup.PreferIPv4(own), port);
-    }
-
-    private static void Check(int port, string address)
-    {
-        if (port is < 0 or > ushort.MaxValue)
-        {
-            throw new CommandException(ExitCodes.Error, $"address {address}: invalid port");
-        }
-    }
-
-    private static async Task<IPAddress[]> ResolveAsync(string host, string what)
-    {
         try
         {
-            return await HostLookup.FindAsync(host, CancellationToken.None).ConfigureAwait(false);
+            // Only an endpoint with TLS needs the file, so a gateway for plain ones must not fail on it.
+            string authorities = urls.Any(ClientEndpoint.IsHttps) ? options.Discovery.TrustedCaFile : "";
+            var settings = new ConnectionFlagValues { Endpoints = urls, CaFile = authorities };
+            return options.Following.Connect(settings.ToOptions(), log);
         }
-        catch (SocketException)
+        catch (Exception error) when (error is IOException or ArgumentException)
         {
-            throw new GatewayException($"failed to resolve {what} host: {host}");
+            throw new CommandException(ExitCodes.Error, error.Message);
         }
     }
 }

@@ -1,8 +1,6 @@
 using System.Buffers;
-using System.Net;
 using System.Net.Sockets;
 using System.Runtime.CompilerServices;
-using Quorate.Client.Connections;
 using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Http.Listening;
@@ -11,20 +9,15 @@ using Quorate.Protocol.Transport;
 namespace Quorate.Proxy.Gateway;
 
 /// <summary>
-/// Accepts TCP connections and forwards their bytes to a member and back. It chooses among the reachable members with the lowest
-/// priority value: by weight if they have weights, otherwise in turn. When one side closes its connection, the other one is
+/// Accepts TCP connections and forwards their bytes to a member and back. When one side closes its connection, the other one is
 /// closed, too.
 /// </summary>
-internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress> services, TimeSpan retryDelay,
-    TimeProvider time,
-    EtcdLog log)
+internal sealed class TcpGateway(Socket listener, GatewayRoutes routes, TimeSpan retryDelay, TimeProvider time, EtcdLog log)
 {
     private static readonly TimeSpan s_connectTimeout = TimeSpan.FromSeconds(5);
     private static readonly TimeSpan s_memberSilence = TimeSpan.FromMinutes(1);
 
-    private readonly GatewayTarget[] _targets = [.. services.Select(service => new GatewayTarget(service))];
     private readonly Supervisor _supervisor = Supervisor.ForProcess(log);
-    private int _turn = -1;
 
     public SocketForwarder Forwarder { get; init; } = new(ArrayPool<byte>.Shared);
 
@@ -76,7 +69,7 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
                 return;
             }
 
-            while (Next() is { } target)
+            await foreach (GatewayTarget target in routes.InTurnAsync(cancellation).ConfigureAwait(false))
             {
                 try
                 {
@@ -95,9 +88,7 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
                 }
                 catch (Exception error) when (error is SocketException or TimeoutException)
                 {
-                    target.IsActive = false;
-                    log.Warn("deactivated endpoint", ("address", target.Address), ("interval", retryDelay),
-                        ("error", error.Message));
+                    Deactivate(target, error);
                 }
                 catch (Exception error) when (error is OperationCanceledException or OutOfMemoryException)
                 {
@@ -129,28 +120,21 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
         socket.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveRetryCount, Probes);
     }
 
-    private GatewayTarget? Next()
+    private void Deactivate(GatewayTarget target, Exception error)
     {
-        GatewayTarget[] active = [.. _targets.Where(target => target.IsActive)];
-        if (active.Length == 0)
+        if (target.Member is { } member)
         {
-            return null;
+            member.Degrade(error.Message);
         }
-
-        int lowest = active.Min(target => target.Service.Priority);
-        GatewayTarget[] first = [.. active.Where(target => target.Service.Priority == lowest)];
-        int weights = first.Sum(target => target.Service.Weight);
-        if (weights == 0)
+        else if (target.IsActive)
         {
-            return first[(int)((uint)Interlocked.Increment(ref _turn) % (uint)first.Length)];
+            target.IsActive = false;
+            log.Warn("deactivated endpoint", ("address", target.Address), ("interval", retryDelay), ("error", error.Message));
         }
-
-        int choice = Random.Shared.Next(weights);
-        return first.First(target => (choice -= target.Service.Weight) < 0);
     }
 
     /// <summary>
-    /// After each --retry-delay, tries to connect to the members that were unreachable. Those that accept get clients again.
+    /// After each --retry-delay, tries to connect to the members that were unreachable. Those that accept are active again.
     /// </summary>
     private async Task RetryAsync(CancellationToken cancellation)
     {
@@ -162,7 +146,7 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
                 return;
             }
 
-            foreach (GatewayTarget target in _targets.Where(target => !target.IsActive))
+            foreach (GatewayTarget target in routes.Given.Where(target => !target.IsActive))
             {
                 try
                 {
@@ -189,8 +173,7 @@ internal sealed class TcpGateway(Socket listener, IReadOnlyList<SrvMemberAddress
         limit.CancelAfter(s_connectTimeout);
         try
         {
-            var address = new DnsEndPoint(target.Service.Host, target.Service.Port);
-            return await OnPoolAsync(Dialer.Default.ConnectAsync(address, limit.Token)).ConfigureAwait(false);
+            return await OnPoolAsync(Dialer.Default.ConnectAsync(target.Place, limit.Token)).ConfigureAwait(false);
         }
         catch (OperationCanceledException) when (!cancellation.IsCancellationRequested)
         {

@@ -1,6 +1,7 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Hosting;
 using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Supervision;
@@ -41,6 +42,7 @@ internal sealed class ProxyServer : IAsyncDisposable
     /// </summary>
     private readonly EtcdClient _renewing;
     private readonly EtcdClient _wide;
+    private readonly ClusterConnection? _memberFinder;
     private readonly ProxyHttpEndpoints _http;
     private readonly Registration _registration;
     private readonly ProxyMetrics _metrics = new();
@@ -53,6 +55,7 @@ internal sealed class ProxyServer : IAsyncDisposable
 
     private ProxyServer(GrpcProxyOptions options, UpstreamSettings members, ListenerSettings clients, EtcdLog log)
     {
+        _memberFinder = members.MemberFinder;
         _client = members.CreateClient(UpstreamWindowSizes.Narrow);
         _renewing = members.CreateClient(UpstreamWindowSizes.Narrow);
         _wide = members.CreateClient(UpstreamWindowSizes.Wide);
@@ -142,6 +145,7 @@ internal sealed class ProxyServer : IAsyncDisposable
         await _renewing.DisposeAsync().ConfigureAwait(false);
         await _wide.DisposeAsync().ConfigureAwait(false);
         await _client.DisposeAsync().ConfigureAwait(false);
+        await (_memberFinder?.DisposeAsync() ?? default).ConfigureAwait(false);
         _closing.Dispose();
     }
 

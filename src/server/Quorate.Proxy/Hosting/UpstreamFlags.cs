@@ -1,4 +1,5 @@
 using Quorate.CommandLine;
+using Quorate.Proxy.Commands;
 
 namespace Quorate.Proxy.Hosting;
 
@@ -11,7 +12,9 @@ internal sealed class UpstreamFlags(FlagSet flags)
     private readonly FlagSet _flags = flags.Add(s_endpoints);
 
     /// <summary>They are validated only when they are read, because DNS discovery can replace them.</summary>
-    public IReadOnlyList<string> Endpoints => _flags.Get(s_endpoints);
+    public IReadOnlyList<string> Endpoints => Following.EndpointProfile?.Endpoints ?? _flags.Get(s_endpoints);
+
+    public FollowingOptions Following { get; } = new(flags);
 
     public TimeSpan SyncInterval { get; } = flags.Declare(Flag.Duration("endpoints-auto-sync-interval", "0s",
         "interval at which to update the endpoints from the cluster's member list; 0 disables updates"));

@@ -12,6 +12,9 @@ namespace Quorate.Proxy.Hosting;
 /// <summary>The configuration of the connections to the members.</summary>
 internal sealed record UpstreamSettings(EtcdClientOptions Options)
 {
+    /// <summary>The client that finds the members for all other clients, if there is one. The caller disposes it.</summary>
+    public ClusterConnection? MemberFinder { get; private init; }
+
     public static async Task<UpstreamSettings> FromAsync(UpstreamFlags options, DiscoveryOptions discovery, EtcdLog log)
     {
         IReadOnlyList<SrvMemberAddress> found = await MemberDiscovery.FindAsync(discovery).ConfigureAwait(false);
@@ -22,14 +25,20 @@ internal sealed record UpstreamSettings(EtcdClientOptions Options)
         }
 
         EtcdClientOptions client = ToOptions(options, endpoints);
+        ClusterConnection members = options.Following.Connect(client, log);
+        members.Follower?.Start();
         return new UpstreamSettings(client with
         {
+            FollowsMembers = options.Following.IsOn,
+            SharedFollower = members.Follower,
+            EndpointProfile = options.Following.EndpointProfile,
             MemberRefresh = options.SyncInterval > TimeSpan.Zero ? options.SyncInterval : null,
             NeverReadsBackwards = options.NeverReadsBackwards,
             KeepsIdleConnectionsAlive = options.PingsWhenIdle,
             ForwardsTokens = true,
             LoggerFactory = new ClientLogAdapter(log),
-        });
+        })
+        { MemberFinder = members };
     }
 
     /// <param name="window">

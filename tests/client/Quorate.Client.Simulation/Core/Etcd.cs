@@ -80,13 +80,14 @@ internal sealed class Etcd
         return true;
     }
 
-    /// <summary>Starts all machines, using --initial-cluster.</summary>
-    public void Start()
+    /// <summary>Starts the first machines, using --initial-cluster.</summary>
+    public void Start(int count)
     {
-        MaybeAge(Machines, machine => machine.Name);
-        foreach (Machine machine in Machines)
+        Machine[] founders = [.. Machines.Take(count)];
+        MaybeAge(founders, machine => machine.Name);
+        foreach (Machine machine in founders)
         {
-            machine.StartNewCluster(Machines);
+            machine.StartNewCluster(founders);
         }
     }
 

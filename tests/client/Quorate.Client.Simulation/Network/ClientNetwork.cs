@@ -15,6 +15,9 @@ internal sealed class ClientNetwork(World world, Plan plan, Etcd etcd)
     /// <summary>For each simulated client application, its connections to the members.</summary>
     public IReadOnlyList<Link[]> Programs => _programs;
 
+    /// <summary>How many of the first members the programs have as their endpoints.</summary>
+    public int Listed { get; init; } = plan.Members;
+
     public IEnumerable<Link> Links => _programs.SelectMany(links => links);
 
     /// <summary>
@@ -28,7 +31,7 @@ internal sealed class ClientNetwork(World world, Plan plan, Etcd etcd)
         Link[] links = [.. Enumerable.Range(0, plan.Members)
             .Select(member => new Link(world, plan, etcd, program, member, random))];
         _programs.Add(links);
-        string[] endpoints = [.. links.Select(link => etcd.Machines[link.Member].ClientUrl)];
+        string[] endpoints = [.. links.Take(Listed).Select(link => etcd.Machines[link.Member].ClientUrl)];
         random.Shuffle(endpoints);
         return new EtcdClientOptions
         {
@@ -44,12 +47,22 @@ internal sealed class ClientNetwork(World world, Plan plan, Etcd etcd)
         };
     }
 
+    /// <summary>Ends all connections to a member's address. New ones lead to a member of the given cluster.</summary>
+    public void HandOver(int member, Etcd successor) =>
+        _programs.ForEach(links => links[member] = links[member].HandOver(successor));
+
     private sealed class Transport(World world, Link[] links, Interceptor[] balancers) : ICallTransport
     {
         public DateTime UtcNow => world.Clock.GetUtcNow().UtcDateTime;
 
         public CallInvoker Connect(EndpointAddress address) =>
             links[address.Uri.Port - Machine.FirstClientPort].Intercept(balancers);
+
+        public CallInvoker Connect(EndpointAddress address, Action lost)
+        {
+            links[address.Uri.Port - Machine.FirstClientPort].Closed += lost;
+            return Connect(address);
+        }
     }
 
     /// <summary>Writes the log messages of an EtcdClient to the trace of the simulation.</summary>

@@ -19,6 +19,9 @@ internal sealed class Link(World world, Plan plan, Etcd etcd, string program, in
 
     public int Member => member;
 
+    /// <summary>Raised when the host at this address is gone for good.</summary>
+    public event Action? Closed;
+
     /// <summary>Until this time, no message passes.</summary>
     public TimeSpan SilentUntil { get; set; }
 
@@ -36,6 +39,15 @@ internal sealed class Link(World world, Plan plan, Etcd etcd, string program, in
         {
             call.End(new Status(StatusCode.Unavailable, "connection reset", new IOException("connection reset")));
         }
+    }
+
+    /// <summary>Ends this link for good, and returns the one that leads to the same address from now on.</summary>
+    public Link HandOver(Etcd successor)
+    {
+        RefusedUntil = TimeSpan.MaxValue;
+        Break();
+        Closed?.Invoke();
+        return new Link(world, plan, successor, program, member, random);
     }
 
     public override AsyncUnaryCall<TResponse> AsyncUnaryCall<TRequest, TResponse>(Method<TRequest, TResponse> method,
@@ -79,7 +91,7 @@ internal sealed class Link(World world, Plan plan, Etcd etcd, string program, in
             () => losesAnswer ? null : ArrivalOf(name, Fault.LateAnswers));
         _calls.Add(call);
         call.Ended += () => _calls.Remove(call);
-        Machine machine = etcd.Machines[member];
+        Machine machine = etcd.Machines[member % etcd.Machines.Count];
         if (world.Now < RefusedUntil || machine is not { IsUp: true, Member.IsReady: true })
         {
             var refusal = new SocketException((int)SocketError.ConnectionRefused);

@@ -24,6 +24,7 @@ internal static class MemberServices
                 return new ContactListResponse(member.Report) { Header = header };
             case MemberListRequest list:
                 await (list.Linearizable ? member.ReadBarrierAsync(cancellation) : default);
+                header.RaftTerm = member.Term;
                 return new MemberListResponse { Header = header, Members = { member.Cluster.Sorted.Select(ToMessage) } };
             case MemberAddRequest add:
                 ClusterMember added = await member.AddMemberAsync([.. add.PeerURLs], add.IsLearner, cancellation);

@@ -30,6 +30,21 @@ internal abstract class ClientProgram
     /// </summary>
     public abstract Task RunAsync(CancellationToken stop);
 
+    /// <summary>Runs the program, and then disposes its client.</summary>
+    public async Task RunUntilStoppedAsync(CancellationToken stop)
+    {
+        try
+        {
+            await RunAsync(stop);
+        }
+        catch (OperationCanceledException) when (stop.IsCancellationRequested)
+        {
+            // Cancellation is the normal way to stop a client program.
+        }
+
+        await Client.DisposeAsync();
+    }
+
     /// <summary>
     /// Returns a description of a problem that this client program still has; null if it works normally. The simulation fails
     /// unless this method returns null within a time limit after fault injection has ended.

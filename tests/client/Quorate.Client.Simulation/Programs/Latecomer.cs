@@ -6,7 +6,7 @@ namespace Quorate.Client.Simulation.Programs;
 /// A simulated client that acquires each lock once after fault injection has ended. This detects locks that stay blocked because
 /// a live session has failed to delete its lock key.
 /// </summary>
-internal sealed class Latecomer(Scene scene) : ClientProgram(scene, "latecomer")
+internal sealed class Latecomer(Scene scene, EtcdClient? client = null) : ClientProgram(scene, "latecomer", client)
 {
     private readonly Queue<string> _missing = new(LockUser.Locks);
 

@@ -28,7 +28,7 @@ internal sealed class ClientRun : IRun
         Plan plan = Plan.Draw(_random);
         World.Write($"seed {seed}", plan.ToString());
         var etcd = new Etcd(World, plan);
-        etcd.Start();
+        etcd.Start(plan.Members);
         _scene = new Scene(World, plan, etcd, new ClientNetwork(World, plan, etcd), new Holders(World, etcd));
         _nemesis = new Nemesis(_scene);
     }
@@ -104,16 +104,7 @@ internal sealed class ClientRun : IRun
         _running++;
         World.Begin(program.Name, async () =>
         {
-            try
-            {
-                await program.RunAsync(_stop.Token);
-            }
-            catch (OperationCanceledException) when (_stop.IsCancellationRequested)
-            {
-                // Cancellation is the normal way to stop a client program.
-            }
-
-            await program.Client.DisposeAsync();
+            await program.RunUntilStoppedAsync(_stop.Token);
             _running--;
         });
     }

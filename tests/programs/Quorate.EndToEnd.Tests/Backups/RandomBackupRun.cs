@@ -274,7 +274,7 @@ internal sealed class RandomBackupRun : IAsyncDisposable
     private void Heal()
     {
         Note(_backup is null ? "start the backup" : "the store works");
-        var options = new BackupRunOptions([_cluster.Options], TimeSpan.FromMilliseconds(2 * Tick),
+        var options = new BackupRunOptions(_cluster.Options, TimeSpan.FromMilliseconds(2 * Tick),
             TimeSpan.FromMilliseconds(Keep / 3), TimeSpan.FromMilliseconds(Keep));
         _backup ??= new BackupInProcess(_place, options with { Time = _clock }, Note);
         _backup.Store.Heal();

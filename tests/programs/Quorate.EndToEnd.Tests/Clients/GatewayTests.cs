@@ -6,7 +6,7 @@ namespace Quorate.EndToEnd.Tests.Clients;
 public sealed class GatewayTests
 {
     [Fact]
-    public async Task The_TCP_gateway_forwards_connections_to_a_live_member_when_another_member_is_dead()
+    public async Task The_TCP_gateway_forwards_connections_to_a_live_member_when_one_is_dead_and_a_name_is_gone()
     {
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd],
             "--heartbeat-interval=50", "--election-timeout=500");
@@ -14,7 +14,7 @@ public sealed class GatewayTests
         await using RunningProgram gateway = RunningProgram.Start(Programs.Etcd,
         [
             "gateway", "start", $"--listen-addr={address}", "--retry-delay=200ms",
-            $"--endpoints={Ctl.EndpointsOf(cluster.Members)}",
+            $"--endpoints=gone.invalid:2379,{Ctl.EndpointsOf(cluster.Members)}",
         ]);
         var ctl = new Ctl(Programs.Etcdctl, address);
         await ctl.UntilAsync(output => output == "OK\n", "put", "k", "1");

@@ -67,6 +67,29 @@ public sealed class SpareHostsTests
         }
     }
 
+    /// <summary>Go's client stays with the first address that accepts a connection, as a plain gateway would.</summary>
+    [Fact]
+    public async Task A_Go_client_reaches_the_voters_through_a_gateway_whose_DNS_name_leads_to_a_spare_first()
+    {
+        await using TestBed bed = await TestBed.CreateAsync();
+        await FoundAsync(bed);
+        await CreateAsync(bed, "--listen-client-urls=https://0.0.0.0:2379");
+        await AwaitStatusAsync($"Spares: {_hosts[^1].Name} (");
+        await AdminAsync("cluster issue root --pem");
+        await File.AppendAllLinesAsync(_admin.HostsFile, Enumerable.Reverse(_hosts).Select(host => $"{host.IPv4} all.bed.test"));
+        _admin.Start(Programs.Etcd, "gateway", "start", "--endpoints=all.bed.test:2379", "--profile=admin.profile");
+        string[] go =
+        [
+            Comparison.GoEtcdctl, "--endpoints=https://localhost:23790", .. s_timeouts,
+            "--cacert=root/ca.crt", "--cert=root/client.crt", "--key=root/client.key",
+        ];
+        for (int connection = 0; connection < _hosts.Count; connection++)
+        {
+            Command put = await _admin.RunAsync([.. go, "put", "key", "value"]);
+            Assert.True(put.ExitCode == 0, $"{put}{bed.Logs}");
+        }
+    }
+
     private async Task RefreshOldestAsync(TestBed bed, bool drainsItself)
     {
         BedHost oldest = _hosts[0], witness = _hosts[1];

@@ -44,6 +44,7 @@ internal sealed class SecretCluster : IAsyncDisposable
         CallTimeout = TimeSpan.FromMinutes(1),
         ConnectTimeout = TimeSpan.FromSeconds(30),
         KeepAliveTimeout = TimeSpan.FromMinutes(1),
+        FollowsMembers = false,
     };
 
     public Ctl With(params string[] credentials) =>

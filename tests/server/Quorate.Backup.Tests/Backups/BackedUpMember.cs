@@ -80,7 +80,7 @@ internal sealed class BackedUpMember : IAsyncDisposable
     public Task<DateTimeOffset> StartBackupAsync(TimeSpan? keep = null, long queueBytes = 1 << 28)
     {
         var source = Patient.Options with { Endpoints = _server!.ClientUrls, CallTimeout = s_patience };
-        var options = new BackupRunOptions([source], TimeSpan.FromMilliseconds(20), TimeSpan.FromDays(1), keep)
+        var options = new BackupRunOptions(source, TimeSpan.FromMilliseconds(20), TimeSpan.FromDays(1), keep)
         { Time = Clock, QueueBytes = queueBytes };
         var stop = new CancellationTokenSource();
         Report = new RecordedReport();

@@ -102,7 +102,7 @@ internal sealed partial class Machine
         int incarnation = Incarnation;
         _peerCalls.Clear();
         _mountPoint = new MountPoint(Files);
-        MemberOptions options = Options() with { ClientUrls = [ClientUrl], Files = _mountPoint };
+        MemberOptions options = Options() with { Files = _mountPoint };
         Joiner joiner = Joiner = _newJoiner!(options, _transport!, runner);
         Member member = await runner.StartMemberAsync(options, _transport!, joiner, null, Identified, CancellationToken.None);
         _cluster.Begin(async () =>

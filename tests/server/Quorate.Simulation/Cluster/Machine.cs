@@ -212,7 +212,7 @@ internal sealed partial class Machine
         CheckedParts = _version.Minor < 7 && Number % 2 == 0 ? OldPatch.CheckedParts : null,
         DataDirectory = Data,
         PeerUrls = [Url],
-        ClientUrls = [$"http://{Name}:2379"],
+        ClientUrls = [ClientUrl],
         InitialCluster = _initialCluster,
         InitialClusterToken = Token,
         JoinsExisting = _joins,

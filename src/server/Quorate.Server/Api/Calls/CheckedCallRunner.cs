@@ -17,6 +17,7 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
 {
     private readonly RpcMethod _method = RpcMethod.All[fullName];
     private readonly Member _member = services.Member;
+    private readonly FarewellList _farewell = new(services);
 
     private bool AwaitsSnapshot => _member.Keyspace.IsLoading && _method.UsesKeys;
 
@@ -138,7 +139,8 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
         }
 
         error = longLived?.Explain(error) ?? error;
-        return error is null ? Task.CompletedTask : Task.FromException(ErrorTranslation.Translate(_method, error, call));
+        return error is null ? Task.CompletedTask
+            : Task.FromException(_farewell.AddTo(ErrorTranslation.Translate(_method, error, call), call));
     }
 
     private bool IsRefusedAsExternal(ServerCallContext call) =>

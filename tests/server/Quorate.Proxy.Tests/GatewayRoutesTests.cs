@@ -1,0 +1,47 @@
+using System.Net;
+using Quorate.Client.Connections;
+using Quorate.Proxy.Gateway;
+using Quorate.Tests.Support;
+
+namespace Quorate.Proxy.Tests;
+
+/// <summary>Tests the order in which the gateway tries its members.</summary>
+public sealed class GatewayRoutesTests
+{
+    [Fact]
+    public async Task A_member_that_has_failed_is_tried_last_even_if_it_is_preferred()
+    {
+        var routes = new GatewayRoutes([new("a", 1, Priority: 0, 0, false), new("b", 1, Priority: 1, 0, false)]);
+        Assert.Equal(["a:1", "b:1"], await OrderAsync(routes));
+        routes.Given[0].IsActive = false;
+        Assert.Equal(["b:1", "a:1"], await OrderAsync(routes));
+        routes.Given[1].IsActive = false;
+        Assert.Equal(["a:1", "b:1"], await OrderAsync(routes));
+    }
+
+    [Fact]
+    public async Task A_member_that_answers_comes_before_one_that_only_accepts_connections()
+    {
+        await using FakeServer server = await FakeServer.StartAsync();
+        var loopback = new IPEndPoint(IPAddress.Loopback, 0);
+        await using Relay waiting = new(server.Endpoint, loopback), serving = new(server.Endpoint, loopback);
+        waiting.Hang();
+        SrvMemberAddress[] endpoints = [new("127.0.0.1", waiting.Port, 0, 0, false), new("127.0.0.1", serving.Port, 0, 0, false)];
+        await using var members =
+            new ClusterConnection(Patient.Options with { Endpoints = [.. endpoints.Select(each => each.Url)] });
+        var routes = new GatewayRoutes(endpoints, members);
+        using var ending = new CancellationTokenSource();
+        Task checking = new GatewayHealthChecks(members, routes, Diagnostics.Logging.EtcdLog.Default).RunAsync(ending.Token);
+        await Eventually.HoldsAsync(() => members.Endpoints.All.Any(GatewayRoutes.Serves));
+        for (int connection = 0; connection < 4; connection++)
+        {
+            Assert.Equal([endpoints[1].Authority, endpoints[0].Authority], await OrderAsync(routes));
+        }
+
+        await ending.CancelAsync();
+        await checking;
+    }
+
+    private static ValueTask<string[]> OrderAsync(GatewayRoutes routes) =>
+        routes.InTurnAsync(default).Select(target => target.Address).ToArrayAsync();
+}
