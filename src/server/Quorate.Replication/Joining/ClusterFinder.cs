@@ -24,6 +24,9 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
     /// </summary>
     private static readonly TimeSpan s_shortTimeout = TimeSpan.FromMilliseconds(300);
 
+    /// <summary>The timeout at an endpoint that has just answered, and so is more likely slow than dead.</summary>
+    private static readonly TimeSpan s_quorumTimeout = TimeSpan.FromSeconds(10);
+
     private HashSet<JoinEndpoint> _failed = [];
     private MemberListing? _last;
     private int _looks;
@@ -95,8 +98,8 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
         MemberListing chosen = answers[_turn++ % answers.Count];
         try
         {
-            MemberListing listing =
-                await network.ListAsync(chosen.Endpoint, isLinearizable: true, s_timeout, cancellation).ConfigureAwait(false);
+            MemberListing listing = await network.ListAsync(chosen.Endpoint, isLinearizable: true, s_quorumTimeout, cancellation)
+                .ConfigureAwait(false);
             return _last = listing.ClusterId == chosen.ClusterId ? listing with { Responders = answers }
                 : throw NoQuorum($"{chosen.Endpoint} has changed its cluster");
         }
@@ -210,5 +213,5 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
     }
 
     private static JoinWaitException NoQuorum(string cause) =>
-        new("waiting for the cluster to have a quorum", $"the cluster has no quorum ({cause})", mayLackQuorum: true);
+        new("waiting for the cluster to have a quorum", $"no quorum has confirmed the member list ({cause})", mayLackQuorum: true);
 }

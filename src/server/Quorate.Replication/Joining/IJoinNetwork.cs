@@ -49,4 +49,10 @@ internal interface IJoinNetwork
 
     /// <summary>Returns <see cref="Founder.Describe"/> of a member. Throws if that member was started with data.</summary>
     Task<WaitingMember> DescribeAsync(JoinEndpoint endpoint, CancellationToken cancellation);
+
+    /// <summary>
+    /// Runs steps of joining on a network that reuses its connections until they end. The checks for other clusters must not use
+    /// it, because they count on a load balancer to lead each call anywhere.
+    /// </summary>
+    Task KeepConnectionsAsync(Func<IJoinNetwork, Task> steps) => steps(this);
 }

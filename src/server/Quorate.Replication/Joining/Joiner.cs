@@ -62,8 +62,14 @@ internal sealed class Joiner
     public bool IsColdStart => _guard.IsColdStart;
 
     /// <inheritdoc cref="ClusterWait.RunAsync"/>
-    public Task<JoinResult> WaitForClusterAsync(CancellationToken cancellation) =>
-        new ClusterWait(_settings, Options, _network, _transport, Founder, _log, SpentId).RunAsync(cancellation);
+    public async Task<JoinResult> WaitForClusterAsync(CancellationToken cancellation)
+    {
+        JoinResult? result = null;
+        await _network.KeepConnectionsAsync(async network => result =
+            await new ClusterWait(_settings, Options, network, _transport, Founder, _log, SpentId).RunAsync(cancellation)
+                .ConfigureAwait(false)).ConfigureAwait(false);
+        return result!;
+    }
 
     /// <inheritdoc cref="RestartCheck.RunAsync"/>
     public Task<Version> CheckHostsAsync(StoredState stored, bool forces, CancellationToken cancellation) =>
@@ -83,7 +89,8 @@ internal sealed class Joiner
         Supervisor tasks = member.Options.Supervisor;
         Task admitted =
             IsColdStart ? tasks.RunAsync("admission", () => _guard.AdmitAsync(member), member.Ending) : Task.CompletedTask;
-        Settled = new PostJoinReconciler(_settings, member, _network, _transport, admitted).RunAsync();
+        Settled = _network.KeepConnectionsAsync(network =>
+            new PostJoinReconciler(_settings, member, network, _transport, admitted).RunAsync());
         tasks.Run("join-checks", new JoinHostMonitor(_settings, member, _network, _transport, _guard).RunAsync, member.Ending);
     }
 }

@@ -19,8 +19,8 @@ using Quorate.Server.Hosting.Flags;
 namespace Quorate.Server.Hosting.Joining;
 
 /// <summary>
-/// Calls the client ports of other members with the certificates and credentials of the --join flags. Each call has its own
-/// connection, because members come and go and change their addresses while this one waits.
+/// Calls the client ports of other members with the certificates and credentials of the --join flags. Outside
+/// <see cref="KeepConnectionsAsync"/>, each call has its own connection, because members come and go and change their addresses.
 /// </summary>
 internal sealed class JoinNetwork : IJoinNetwork
 {
@@ -46,6 +46,8 @@ internal sealed class JoinNetwork : IJoinNetwork
     /// because with TLS a waiting member would log every refused gRPC attempt.
     /// </summary>
     private readonly ConcurrentDictionary<JoinEndpoint, bool> _waiting = new();
+
+    private KeptConnections _connections = KeptConnections.None;
 
     /// <param name="urls">The endpoints of --join, with their schemes.</param>
     /// <param name="tls">The settings for endpoints with TLS; null for the defaults.</param>
@@ -74,6 +76,20 @@ internal sealed class JoinNetwork : IJoinNetwork
             IPAddress[] addresses = await MemberHostResolver.FindAsync(parsed.Host, limit).ConfigureAwait(false);
             return [.. addresses.Select(address => new JoinEndpoint(url, address.ToString()))];
         }, s_timeout, cancellation);
+
+    public async Task KeepConnectionsAsync(Func<IJoinNetwork, Task> steps)
+    {
+        var keeping = (JoinNetwork)MemberwiseClone();
+        keeping._connections = new KeptConnections(TimeProvider.System);
+        try
+        {
+            await steps(keeping).ConfigureAwait(false);
+        }
+        finally
+        {
+            await keeping._connections.CloseAsync().ConfigureAwait(false);
+        }
+    }
 
     public bool IsOnOtherHost(JoinEndpoint endpoint) =>
         IPAddress.TryParse(endpoint.Address ?? ClientEndpoint.Parse(endpoint.Url).Host, out IPAddress? address)
@@ -309,16 +325,22 @@ internal sealed class JoinNetwork : IJoinNetwork
             return await SendAsync(anonymous with { User = _flags.User.Value, Password = ReadPassword() }).ConfigureAwait(false);
         }
 
-        async Task<T> SendAsync(ConnectionFlagValues settings)
+        Task<T> SendAsync(ConnectionFlagValues settings) => _connections.UseAsync(endpoint, () => Connect(settings), CallAsync);
+
+        EtcdClient Connect(ConnectionFlagValues settings)
         {
             // Connect to exactly the endpoint's address, because each address of a name may belong to a different member.
             EtcdClientOptions any = settings.ToOptions();
-            await using var client = new EtcdClient(endpoint.Address is { } address
+            return new EtcdClient(endpoint.Address is { } address
                 ? any with { Lookup = (_, _) => Task.FromResult<IPAddress[]>([IPAddress.Parse(address)]) }
                 : any);
+        }
+
+        async Task<T> CallAsync(EtcdClient client)
+        {
             try
             {
-                return await client.CallAsync(call, isRead: false, limit).ConfigureAwait(false);
+                return await client.CallAsync(call, isRead: false, limit, timeout).ConfigureAwait(false);
             }
             finally
             {
