@@ -265,6 +265,15 @@ public sealed class RememberedMemberTests : IDisposable
         Assert.Equal(Elsewhere, await PutAsync(client));
     }
 
+    [Fact]
+    public async Task A_refresh_of_the_endpoints_sends_no_password_to_the_loopback_URL_of_a_remote_member()
+    {
+        await using EtcdClient client = await ConnectToFirstAsync(new Site($"http://{A}", $"http://{Local}"),
+            options => options with { User = "app", Password = "secret" });
+        await client.UseMembersAsync();
+        Assert.Equal([$"http://{A}"], client.Connection.Endpoints.Names);
+    }
+
     private Task<EtcdClient> ConnectToFirstAsync(Site site, Func<EtcdClientOptions, EtcdClientOptions>? adjust = null)
     {
         _network.Serve(A, site, 1);

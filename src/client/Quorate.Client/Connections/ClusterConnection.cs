@@ -304,15 +304,19 @@ internal class ClusterConnection : IAsyncDisposable
     }
 
     /// <summary>
-    /// Reads the list of members from the cluster, and makes the voters' allowed client URLs the endpoints, if there are any.
+    /// Reads the list of members from the cluster, and makes the voters' allowed client URLs the endpoints, if there are any. A
+    /// client that may carry a secret leaves out those that the <see cref="LoopbackRule"/> forbids.
     /// </summary>
     public async Task UseMembersAsync(TimeSpan? timeout, CancellationToken cancellation)
     {
         MemberListResponse response = await CallAsync(new MemberListRequest(), static (calls, options, request) =>
             new Cluster.ClusterClient(calls).MemberListAsync(request, options), isRead: true, timeout, cancellation)
             .ConfigureAwait(false);
-        string[] urls = Endpoints.Resolver
-            .EndpointsOf([.. response.Members.Where(member => !member.IsLearner).Select(member => member.ClientURLs)]);
+        var loopback = new LoopbackRule([.. Endpoints.Sources.Own.Addresses, .. Endpoints.Sources.Preferred],
+            response.Members.SelectMany(member => member.ClientURLs));
+        bool hasSecrets = MaySendCredentials || Options.ForwardsTokens;
+        string[] urls = Endpoints.Resolver.EndpointsOf([.. response.Members.Where(member => !member.IsLearner)
+            .Select(member => member.ClientURLs.Where(url => !hasSecrets || loopback.Allows(url)).ToArray())]);
         if (urls.Length > 0)
         {
             string found = string.Join(", ", urls.Order(StringComparer.Ordinal));

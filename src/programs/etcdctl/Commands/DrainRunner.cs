@@ -107,7 +107,7 @@ internal sealed class DrainRunner(EtcdClient client, string name) : IAsyncDispos
     /// drained. The voters' URLs alone are not enough either, because the voters may be reachable only through a load balancer.
     /// </summary>
     private string?[] Urls() => [null, .. (_list?.Members ?? []).Where(member => !member.IsLearner)
-        .SelectMany(voter => DialableUrls.Of(voter.ClientURLs, voter.PeerURLs))
+        .SelectMany(voter => DialableUrls.Of(voter.ClientURLs, voter.PeerURLs)).Where(url => !DialableUrls.HasPlaceholder(url))
         .Union(client.Options.DiscoveryDomain is null ? client.Connection.Endpoints.GivenOrMovedTo : [])];
 
     private async Task<DrainResponse> AskAsync(DirectMemberCalls direct)

@@ -1,5 +1,6 @@
 using Quorate.Client.Connections;
 using Quorate.Diagnostics.Logging;
+using Quorate.Diagnostics.Supervision;
 using Quorate.Protocol;
 
 namespace Quorate.Proxy.Gateway;
@@ -17,6 +18,7 @@ internal sealed class GatewayHealthChecks(ClusterConnection members, GatewayRout
     private static readonly TimeSpan s_longestPause = TimeSpan.FromHours(1);
 
     private readonly Dictionary<Endpoint, bool> _wasServing = [];
+    private readonly Supervisor _supervisor = Supervisor.ForProcess(log);
     private bool _hasAnswered;
 
     public async Task RunAsync(CancellationToken cancellation)
@@ -26,7 +28,7 @@ internal sealed class GatewayHealthChecks(ClusterConnection members, GatewayRout
         while (!cancellation.IsCancellationRequested)
         {
             // No check is awaited, so that a hung member or a slow name server delays no other.
-            _ = pool.Sources.RefreshOwnAsync();
+            _supervisor.Observe("member-check", pool.Sources.RefreshOwnAsync());
             Check(pool.All);
             Task due = Task.Delay(pause, members.Options.NetworkTime, cancellation);
             while (!due.IsCompleted)
@@ -43,11 +45,11 @@ internal sealed class GatewayHealthChecks(ClusterConnection members, GatewayRout
         }
     }
 
-    private static void Check(IEnumerable<Endpoint> due)
+    private void Check(IEnumerable<Endpoint> due)
     {
         foreach (Endpoint member in due)
         {
-            _ = member.CheckAsync();
+            _supervisor.Observe("member-check", member.CheckAsync());
         }
     }
 

@@ -213,5 +213,6 @@ internal sealed class ClusterFinder(IJoinNetwork network, IPeerTransport transpo
     }
 
     private static JoinWaitException NoQuorum(string cause) =>
-        new("waiting for the cluster to have a quorum", $"no quorum has confirmed the member list ({cause})", mayLackQuorum: true);
+        new("waiting for the cluster to have a quorum", $"no quorum has confirmed the member list ({cause})",
+            mayLackQuorum: true);
 }

@@ -191,7 +191,8 @@ internal sealed class JoiningCluster(VirtualCluster cluster)
             // time. So each request awaits a task of its own.
             await all.Delivery.ContinueWith(_ => { }, CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously,
                 TaskScheduler.Default).ConfigureAwait(false);
-            return Find(endpoint) is { IsConnected: true } machine && all._joiners.TryGetValue(machine, out Joiner? joiner)
+            return Find(endpoint) is { IsConnected: true, Listens: true } machine
+                && all._joiners.TryGetValue(machine, out Joiner? joiner)
                 ? joiner.Founder.Describe()
                 : throw Unreachable();
         }
