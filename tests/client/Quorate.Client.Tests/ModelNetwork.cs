@@ -5,7 +5,6 @@ using Grpc.Core;
 using Quorate.Client.Connections;
 using Quorate.Protocol;
 using Quorate.Protocol.Health;
-using Quorate.Tests.Support;
 
 namespace Quorate.Client.Tests;
 

@@ -1,7 +1,6 @@
 using System.Net.Security;
 using Quorate.Protocol;
 using Quorate.Protocol.Transport.Issuing;
-using Quorate.Tests.Support;
 using Site = Quorate.Client.Tests.ModelNetwork.Site;
 
 namespace Quorate.Client.Tests;

@@ -1,7 +1,6 @@
 using System.Net;
 using Quorate.Client.Connections;
 using Quorate.Proxy.Gateway;
-using Quorate.Tests.Support;
 
 namespace Quorate.Proxy.Tests;
 
