@@ -158,6 +158,7 @@ internal sealed class ConnectionFlags(FlagSet flags, WebProxies proxies, Func<st
         return options with
         {
             FollowsMembers = flags.Get(FollowMembers) && (source is not null || lifetime != CommandLifetime.Short),
+            IsShortLived = lifetime == CommandLifetime.Short,
             EndpointProfile = source,
             MemberCacheFile = keepsFile ? MemberCacheFile.PlaceFor(source, options.Endpoints, variable) : null,
             ReportMove = member => Console.Error.WriteLine($"Warning: {MemberFollower.MoveText}, such as {member}"

@@ -265,6 +265,17 @@ public sealed class RememberedMemberTests : IDisposable
     }
 
     [Fact]
+    public async Task A_client_learns_the_members_even_if_another_has_written_their_cache_file_since_its_start()
+    {
+        await using var late = new EtcdClient(_network.Options($"http://{A}") with { MemberCacheFile = CacheFile });
+        await using EtcdClient early = await ConnectToFirstAsync(_site, options => options with { MemberCacheFile = CacheFile });
+        Assert.Equal(A, await PutAsync(late));
+        await late.Connection.Follower!.Asking;
+        _network.Stop(A);
+        Assert.Equal(B, await PutAsync(late));
+    }
+
+    [Fact]
     public async Task A_refresh_of_the_endpoints_sends_no_password_to_the_loopback_URL_of_a_remote_member()
     {
         await using EtcdClient client = await ConnectToFirstAsync(new Site($"http://{A}", $"http://{Local}"),

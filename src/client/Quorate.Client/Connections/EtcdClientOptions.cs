@@ -81,6 +81,9 @@ public sealed record EtcdClientOptions
     /// <summary>Whether this is the backup or a proxy, which asks for the members often, and logs in for that.</summary>
     internal bool IsService { get; init; }
 
+    /// <summary>Whether this is a short command, which need not ask for the members while its file is current.</summary>
+    internal bool IsShortLived { get; init; }
+
     /// <summary>Gets the URL of the remembered member to which the client has moved, in programs that have no logger.</summary>
     internal Action<string>? ReportMove { get; init; }
 

@@ -60,7 +60,7 @@ internal sealed class MemberFollower
 
         // The loop outlives the call that starts it, so it must not keep that call's trace or memory account.
         using AsyncFlowControl unrelated = ExecutionContext.SuppressFlow();
-        if (Options.IsService || !Members.IsFileCurrent)
+        if (!Options.IsShortLived || !Members.IsFileCurrent)
         {
             _asking = Task.Run(() => TryAskAsync(mayLogIn: Options.IsService));
         }

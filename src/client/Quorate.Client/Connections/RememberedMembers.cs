@@ -7,7 +7,7 @@ namespace Quorate.Client.Connections;
 /// <param name="file">Keeps the list across restarts; null to keep it only in memory.</param>
 internal sealed class RememberedMembers(MemberCacheFile? file)
 {
-    /// <summary>How long the file counts as current. Programs that start within this time need not ask the cluster.</summary>
+    /// <summary>How long the file counts as current. Short commands within this time need not ask the cluster.</summary>
     private static readonly TimeSpan s_current = TimeSpan.FromMinutes(1);
 
     private readonly Lock _lock = new();
