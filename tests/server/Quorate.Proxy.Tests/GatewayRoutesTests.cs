@@ -41,6 +41,17 @@ public sealed class GatewayRoutesTests
         await checking;
     }
 
+    [Fact]
+    public async Task After_a_move_the_endpoints_are_still_tried_if_the_gateway_can_talk_to_no_member()
+    {
+        var endpoint = new SrvMemberAddress("a", 1, 0, 0, false);
+        await using var members =
+            new ClusterConnection(Patient.Options with { Endpoints = [endpoint.Url], FollowsMembers = true });
+        members.Follower!.Members.Replace(
+            new KnownCluster(endpoint.Url, Addresses: [], RunsHere: false, ClusterId: 7, Term: 5, Voters: [], HasMoved: true));
+        Assert.Equal(["a:1"], await OrderAsync(new GatewayRoutes([endpoint], members)));
+    }
+
     private static ValueTask<string[]> OrderAsync(GatewayRoutes routes) =>
         routes.InTurnAsync(default).Select(target => target.Address).ToArrayAsync();
 }

@@ -32,31 +32,26 @@ internal sealed class GatewayRoutes(IEnumerable<SrvMemberAddress> endpoints, Clu
     /// <summary>Returns the targets for one connection. The caller takes the next only if the previous one has failed.</summary>
     public async IAsyncEnumerable<GatewayTarget> InTurnAsync([EnumeratorCancellation] CancellationToken cancellation)
     {
+        // After a move, the address of an endpoint may belong to another cluster, so the remembered members get their turn first.
         HashSet<string> tried = [];
-        while (Next(tried) is { } target)
+        while (Next(tried, members?.Follower?.Members.Known is { HasMoved: true } ? [] : _given) is { } target)
         {
             yield return target;
         }
 
         // The last endpoint may have gone a moment ago, and the remembered members have yet to show their cluster ID.
         await (members?.SettleAsync(cancellation) ?? Task.CompletedTask).ConfigureAwait(false);
-        while (Next(tried) is { } target)
+        while (Next(tried, _given) is { } target)
         {
             yield return target;
         }
     }
 
-    private GatewayTarget? Next(HashSet<string> tried)
+    private GatewayTarget? Next(HashSet<string> tried, GatewayTarget[] endpoints)
     {
         List<GatewayTarget> candidates = [.. (members?.Endpoints.All ?? []).Where(member => member.IsConnected)
             .Select(member => new GatewayTarget(EndpointOf(member)?.Service ?? ServiceOf(member.Address), member))];
-
-        // After a move, the address of an endpoint may belong to another cluster, so it counts only once it has been checked.
-        if (members?.Follower?.Members.Known is not { HasMoved: true })
-        {
-            candidates.AddRange(_given);
-        }
-
+        candidates.AddRange(endpoints);
         GatewayTarget[]? best = candidates.Where(target => !tried.Contains(target.Address))
             .GroupBy(target => (Rank(target), target.Service.Priority)).MinBy(group => group.Key)?.ToArray();
         if (best is null)
