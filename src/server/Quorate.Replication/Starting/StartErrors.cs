@@ -11,7 +11,8 @@ internal static class StartErrors
     public const string SecondCluster = "this member has bootstrapped a second cluster with the id of its original cluster";
 
     /// <summary>
-    /// Returns the error for a member that has no data, although a peer knows that a member with its id has run.
+    /// Returns the error for a member that has no data, although a peer knows that a member with its id has run. The caller must
+    /// have found that no such member responds at its peer URL.
     /// </summary>
     public static BootstrapException AlreadyStarted(ulong id, MemberOptions options) =>
         new($"member {id:x} has already been bootstrapped")
@@ -21,6 +22,23 @@ internal static class StartErrors
                 + $"votes and acknowledged writes. If its data is elsewhere, correct --data-dir. Otherwise "
                 + $"{Replace(id, options)}. If the other members have no quorum, see `etcdutl recover --help`",
         };
+
+    /// <summary>Like <see cref="AlreadyStarted"/>, for a caller that has not asked whether that member still runs.</summary>
+    public static BootstrapException IdInUse(ulong id, MemberOptions options) =>
+        new($"member {id:x} has already been bootstrapped")
+        {
+            HasRunBefore = true,
+            Advice = $"member {options.Name} has run before, but {options.DataDirectory} lacks its log. If its data is "
+                + $"elsewhere, correct --data-dir. {LostOrCopied(options)}",
+        };
+
+    /// <summary>
+    /// Returns the advice for an empty member whose flags select a member that has run. It names no removal, because the flags
+    /// may have been copied from a healthy member.
+    /// </summary>
+    public static string LostOrCopied(MemberOptions options) =>
+        $"If {options.Name} still runs on another host, leave it alone, and give this member a --name and an "
+        + "--initial-advertise-peer-urls of its own. If its data is lost, see docs/operations/runbooks/lost-member.md";
 
     /// <summary>
     /// Returns the error for a member without data whose flags select a member that runs, or may run, somewhere else.
@@ -143,7 +161,7 @@ internal static class StartErrors
             + $"`--initial-cluster={complete}`";
     }
 
-    public static string Replace(ulong id, MemberOptions options) =>
+    private static string Replace(ulong id, MemberOptions options) =>
         $"run `etcdctl member remove {id:x}`, then {Rejoin(options)}";
 
     public static string Add(MemberOptions options) =>

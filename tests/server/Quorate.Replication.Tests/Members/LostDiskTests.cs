@@ -32,6 +32,8 @@ public sealed class LostDiskTests
 
         var refusal = Assert.IsType<BootstrapException>(wiped.Running.Failure);
         Assert.Equal($"member {wiped.Running.Id:x} has already been bootstrapped", refusal.Message);
+        Assert.Contains("still runs on another host, leave it alone", refusal.Advice, StringComparison.Ordinal);
+        Assert.DoesNotContain("member remove", refusal.Advice, StringComparison.Ordinal);
         Assert.DoesNotContain(wiped.Sent, message => message.Type is MessageType.PreVoteResp or MessageType.VoteResp);
         wiped.Forget();
         leader.Start();

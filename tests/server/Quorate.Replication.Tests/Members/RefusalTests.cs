@@ -51,6 +51,7 @@ public sealed class RefusalTests
             line.Contains($"cluster ID mismatch: {cluster[0].PeerUrl} is of cluster {old:x}", StringComparison.Ordinal))];
         Assert.InRange(mismatches.Length, 3, 10);
         Assert.Contains("has run in that cluster. To return to it, correct --data-dir", mismatches[0], StringComparison.Ordinal);
+        Assert.DoesNotContain("member remove", mismatches[0], StringComparison.Ordinal);
 
         Replace(cluster[1]);
         Replace(cluster[0]);

@@ -56,8 +56,8 @@ internal static class OtherClusterAdvice
         ClusterMember? own = other.Members.FirstOrDefault(member => member.IsAtAnyOf(options.PeerUrls));
         if (own is { HasPublished: true })
         {
-            return $"{Blank}, but has run in that cluster. To return to it, correct --data-dir. If the data is lost, "
-                + StartErrors.Replace(own.Id, options);
+            return $"{Blank}, but has run in that cluster. To return to it, correct --data-dir. "
+                + StartErrors.LostOrCopied(options);
         }
 
         // A cluster without a leader could not answer "member add". Go etcd does not say whether it has one.

@@ -180,7 +180,7 @@ internal sealed class LostDataCheck(MemberContext local, BootstrapResult start, 
                 {
                     local.Lifetime.Fail("identity", _isRestored
                         ? StartErrors.RestoredBesideOldMember(local.Id, local.Options, string.Join(',', urls))
-                        : StartErrors.AlreadyStarted(local.Id, local.Options));
+                        : StartErrors.IdInUse(local.Id, local.Options));
                 }
             }
         }
