@@ -34,7 +34,8 @@ internal sealed class NearbyData(MemberOptions options)
         return new BootstrapException($"{_own} has no member, but {options.Name} has data in {string.Join(" and ", found)}")
         {
             Advice = $"set --data-dir to {(found is [string only] ? only : "the one that was last used or restored")}. "
-                + "For a new, empty cluster, choose a directory that is not directly above or below that data",
+                + "For a new, empty cluster, choose a directory that is not directly above or below that data. "
+                + "If you have moved that data there to set it aside, move it one folder further away",
         };
     }
 

@@ -23,6 +23,7 @@ public sealed class NearbyDataTests
         BootstrapException refusal = Assert.Throws<BootstrapException>(() => StartIn(given));
 
         Assert.StartsWith($"set --data-dir to {stored}.", refusal.Advice);
+        Assert.EndsWith("move it one folder further away", refusal.Advice);
         StartIn(stored);
         Assert.Equal("value", _cluster.Get(_cluster[0], "key"));
     }
