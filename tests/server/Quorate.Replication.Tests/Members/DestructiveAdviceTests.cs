@@ -31,6 +31,33 @@ public sealed class DestructiveAdviceTests
         Assert.DoesNotContain(_cluster[0].Lines, line => line.Contains("/data away"));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void A_corrected_list_leads_to_a_new_start_only_if_the_cluster_has_never_formed(bool hasFormed)
+    {
+        _cluster = hasFormed ? VirtualCluster.Started("a", "b") : new VirtualCluster("a", "b");
+        VirtualMember first = _cluster[0];
+        if (hasFormed)
+        {
+            _cluster.Put(first, "key", "value");
+            _cluster[1].Stop();
+        }
+        else
+        {
+            first.Start();
+            _cluster.RunFor(TimeSpan.FromSeconds(3));
+        }
+
+        first.Stop();
+        _cluster.InitialCluster = [("a", [first.PeerUrl]), ("b", ["http://10.0.0.9:2380"])];
+        first.Start();
+        _cluster.RunFor(TimeSpan.FromSeconds(20));
+
+        string advice = first.Lines.Last(line => line.Contains("reaches no majority"));
+        Assert.Contains(hasFormed ? "start these members" : "Stop it, move /data away", advice);
+    }
+
     [Fact]
     public void A_member_is_not_blank_while_its_log_has_a_write_that_it_has_not_applied()
     {

@@ -108,6 +108,11 @@ internal sealed class LeaderlessAdvice(MemberContext local)
 
     private string Remedy(ClusterMember[] others, PeerAnswer[] missing)
     {
+        if (OtherClusterAdvice.ForChangedList(local) is { } restart)
+        {
+            return restart;
+        }
+
         if (DescribeMove() is { } move)
         {
             return $"{move}: {Renumbering}";

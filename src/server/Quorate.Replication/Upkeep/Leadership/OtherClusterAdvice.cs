@@ -49,6 +49,25 @@ internal static class OtherClusterAdvice
             + $"directory away, and start it with {flags}";
     }
 
+    /// <summary>
+    /// Returns the remedy for a blank member whose cluster has never formed, and whose --initial-cluster was corrected after its
+    /// first start; otherwise null. Without a quorum, "member update" could not store the new URLs.
+    /// </summary>
+    public static string? ForChangedList(MemberContext local)
+    {
+        MemberOptions options = local.Options;
+        if (options is not { UsesJoin: false, JoinsExisting: false, InitialCluster.Count: > 1 } || !local.IsRestart
+            || local.Cluster.Sorted.Any(each => each.HasPublished) || !local.Report().IsBlank
+            || UrlsOf(local.Cluster.Sorted).SetEquals(options.InitialCluster.SelectMany(each => each.PeerUrls)))
+        {
+            return null;
+        }
+
+        return "--initial-cluster counts only at the first start, so this member still uses "
+            + $"{ListOf(local.Cluster.Sorted)}. It has never stored a key. Stop it, move {StartErrors.Directories(options)} "
+            + "away, and start it again";
+    }
+
     private static string ForBlankSelf(MemberContext local, string url, RemoteCluster other)
     {
         MemberOptions options = local.Options;
