@@ -240,7 +240,10 @@ internal sealed class VirtualMember(VirtualCluster cluster, string name, int num
 
     public string? LastFailureOf(IReadOnlyList<string> peerUrls) => null;
 
-    public bool WasTlsRefused(IReadOnlyList<string> peerUrls) => false;
+    /// <summary>Whether this member reports a refused TLS handshake as the cause of its failed requests.</summary>
+    public bool FailsInTls { get; set; }
+
+    public bool WasTlsRefused(IReadOnlyList<string> peerUrls) => FailsInTls;
 
     public Task AnnounceRemovalAsync(ClusterMember member, bool isWithdrawn) =>
         IsConnected && cluster.Find(member.Id) is { IsConnected: true, ImitatesGo: false, Member: IPeerHandler peer }

@@ -59,6 +59,18 @@ public sealed class RefusalTests
         Assert.All(cluster.Machines, machine => Assert.Equal(first.Running.ClusterId, machine.Running.ClusterId));
     }
 
+    [Fact]
+    public void A_member_whose_handshakes_fail_names_the_certificate_flags()
+    {
+        var cluster = new VirtualCluster("a", "b");
+        cluster[0].FailsInTls = true;
+        cluster[0].Start();
+        cluster.RunFor(TimeSpan.FromSeconds(20));
+
+        string advice = cluster[0].Lines.Last(line => line.Contains("reaches no majority", StringComparison.Ordinal));
+        Assert.Contains("--peer-trusted-ca-file", advice, StringComparison.Ordinal);
+    }
+
     private static void Replace(VirtualMember machine)
     {
         machine.Stop();

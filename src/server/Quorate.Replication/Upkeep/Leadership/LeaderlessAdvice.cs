@@ -126,6 +126,13 @@ internal sealed class LeaderlessAdvice(MemberContext local)
             return $"{running.Label} is running. {local.Transport.AdviseOn(running.Id, running.PeerUrls)}";
         }
 
+        if (missing.FirstOrDefault(each => local.Transport.WasTlsRefused(each.Member.PeerUrls)) is { } refused)
+        {
+            return $"{refused.Member.Label} is running, but TLS fails. On both members, check the clock, and --cluster-secret "
+                + "or these flags: --peer-trusted-ca-file must have the CA of the other's --peer-cert-file, which must have "
+                + "the host of its peer URL as a subject alternative name";
+        }
+
         if (others is [{ IsStarted: false }])
         {
             return "start that member at this URL, which must also be in its --listen-peer-urls. If the URL is wrong, stop this "
