@@ -73,15 +73,13 @@ export async function load(work, signal) {
 export async function repeat(work, interval, signal) {
   const reading = register(signal);
   while (!signal.aborted) {
-    const wasLate = reading.isLate;
     await attempt(reading, work);
     const { error, isLate } = reading;
     reading.willRetry = Boolean(error) && !error.isRefusedLogin && !error.isDenied;
 
-    // A read that suddenly waits for a frozen member returns what the others knew before the wait, when all seemed well. The page
-    // therefore stays marked until a second read has ended.
-    const isUnconfirmed = isLate && !wasLate && !error;
-    if (!isUnconfirmed) {
+    // A read that waits for a frozen member returns what the others knew before the wait. The page therefore stays marked until
+    // a read ends in time. A mark that came and went with each read would also move the members' buttons under the pointer.
+    if (!isLate) {
       reading.overdueSince = '';
     }
 

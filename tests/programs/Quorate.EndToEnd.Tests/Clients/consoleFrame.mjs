@@ -76,7 +76,7 @@ export async function hostReturns() {
   await page.locator('main:has(.banner:empty)').getByText('limit set').waitFor();
 }
 
-/** A read that has suddenly waited describes the time before its wait, so only the next read makes the members green again. */
+/** A read that has suddenly waited describes the time before its wait, so only a timely read makes the members green again. */
 export async function lateMembers() {
   const page = await open('import', { prepare: (each) => each.clock.install() });
   await page.clock.pauseAt(Date.now() + 3600_000);
@@ -86,6 +86,12 @@ export async function lateMembers() {
   await banner(page, 'Still waiting').waitFor();
   await first.continue();
   await page.locator('main.stale tbody .good').waitFor();
+  const [second] = await Promise.all([hold(), page.clock.runFor(2000)]);
+  await page.clock.runFor(3000);
+  const response = await second.fetch();
+  await second.fulfill({ response, body: (await response.text()).replaceAll('"m1"', '"second"') });
+  await page.getByText('led by second').waitFor();
+  assert.equal(await page.locator('main.stale').count(), 1);
   await page.clock.resume();
   await page.locator('main:not(.stale) tbody .good').waitFor();
 }
