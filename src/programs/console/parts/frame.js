@@ -27,8 +27,16 @@ const banner = h('section', { class: 'banner' });
 const readings = new Set();
 let isLoginOpen = false;
 
+/** Whether the user has changed a field of the page, and has not submitted it yet. */
+let hasInput = false;
+main.addEventListener('input', () => ((hasInput = true), draw()));
+main.addEventListener('submit', () => ((hasInput = false), draw()));
+
 /** @param {HTMLElement} content Replaces the page. */
-export const showPage = (content) => fill(main, banner, content);
+export function showPage(content) {
+  hasInput = false;
+  fill(main, banner, content);
+}
 
 /** Keeps the scroll position while the page is read again, by keeping its height until all reads have ended. */
 export const holdHeight = () => (main.style.minHeight = `${main.offsetHeight}px`);
@@ -37,8 +45,8 @@ export const releaseHeight = () => (main.style.minHeight = '');
 
 export const isFailing = () => [...readings].some(({ willRetry }) => willRetry);
 
-/** Whether drawing the page again would close a dialog, or drop what the user is typing. */
-export const isInUse = () => document.querySelector('dialog[open], main :is(input, textarea, select):focus') !== null;
+/** Whether drawing the page again would close a dialog, or drop what the user has typed. */
+export const isInUse = () => hasInput || document.querySelector('dialog[open]') !== null;
 
 /**
  * Runs work that fills the page once. After a failure that may pass, it runs the work again.
@@ -205,6 +213,6 @@ function failureView(failed) {
   }
 
   const errors = new Map(failed.map(({ error }) => [error.message, error]));
-  const retry = isFailing() && ['The console keeps trying. ', h('button', { onclick: redraw }, 'Try now')];
+  const retry = isFailing() && [!hasInput && 'The console keeps trying. ', h('button', { onclick: redraw }, 'Try now')];
   return [...[...errors.values()].map(faultView), (old || retry) && h('p', {}, old, retry)];
 }

@@ -10,7 +10,7 @@ public sealed class ConsoleRuleTests
     public Task Pages_write_only_what_was_asked_and_say_what_is_pending_or_stale() => RunAsync(Programs.Etcd,
         "showingAddsNobody", "leasesStay", "pendingWrites", "overdueMembers", "rewoundCluster", "localTimes", "longLists",
         "oldComparison", "jsonWarnings", "unrecordedRoot", "emptyKey", "sameValue", "surprisingNames", "memberWarnings",
-        "hostReturns", "lateMembers", "scrollStays");
+        "hostReturns", "retryAndTyping", "lateMembers", "scrollStays");
 
     [Fact]
     [Interop]

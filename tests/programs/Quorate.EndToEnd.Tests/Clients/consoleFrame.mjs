@@ -76,6 +76,28 @@ export async function hostReturns() {
   await page.locator('main:has(.banner:empty)').getByText('limit set').waitFor();
 }
 
+/** A retry waits while it would drop what the user has typed, but not for the cursor alone. */
+export async function retryAndTyping() {
+  await put('/typing/key', 'v');
+  const page = await open('import', { prepare: (each) => each.clock.install() });
+  await page.clock.pauseAt(Date.now() + 3600_000);
+  await page.route('**/v3/kv/range', (route) => route.fulfill({ status: 503, json: { code: 14, message: 'no leader' } }));
+  await page.evaluate(() => (location.hash = '#/keys?prefix=/typing/'));
+  await banner(page, 'keeps trying').waitFor();
+  await page.getByLabel('Filter').fill('typed');
+  await page.getByLabel('Filter').blur();
+  assert.doesNotMatch(await page.textContent('.banner'), /keeps trying/);
+  await page.clock.runFor(10_000);
+  assert.equal(await page.getByLabel('Filter').inputValue(), 'typed');
+
+  await redrawn(page, () => button(page, 'Try now').click());
+  await banner(page, 'keeps trying').waitFor();
+  await page.getByLabel('Filter').focus();
+  await page.unrouteAll();
+  await page.clock.resume();
+  await page.locator('.keys li').waitFor();
+}
+
 /** A read that has suddenly waited describes the time before its wait, so only a timely read makes the members green again. */
 export async function lateMembers() {
   const page = await open('import', { prepare: (each) => each.clock.install() });
