@@ -169,6 +169,12 @@ internal sealed class ReversePlanner(LivePrefixClient live, PlanKind kind, TimeS
             return false;
         }
 
+        // No plan deletes a key that it puts. Somebody else has deleted this one, and its old value must not return.
+        if (now is not null && planned.Now is { } before && now.CreateRevision != before.CreateRevision)
+        {
+            return false;
+        }
+
         if (now is not { Lease: not 0 })
         {
             return planned.HasLeaseEnded ? newLeaseTtl is null : planned.Then is not { Lease: not 0 };

@@ -142,6 +142,16 @@ public sealed class GoingBackTests : IAsyncLifetime
         Assert.Equal("s/a=1 s/b=2", await StateAsync());
     }
 
+    /// <summary>Somebody deletes p/b between two runs of a copy, and the second run creates it anew.</summary>
+    [Fact]
+    public async Task A_value_that_somebody_has_deleted_between_two_runs_does_not_return()
+    {
+        await RunAllAsync("put s/a 1", "put s/b 2", "put p/b old", "put p/a 1", "del p/b", "put p/b 2");
+
+        Assert.Contains("skip    \"p/b\"", await RunAsync("copy s/ p/ --prefix --start-revision=4 --reverse -y"));
+        Assert.Equal("p/b=2 s/a=1 s/b=2", await StateAsync());
+    }
+
     [Fact]
     public async Task Keys_with_the_lease_of_the_plan_go_back_but_not_those_that_their_owners_have_written_again()
     {
