@@ -159,8 +159,9 @@ public class EtcdCache : IAsyncDisposable
         await _following.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
     }
 
-    internal static async Task<EtcdCache> OpenAsync(EtcdClient client, KeyRange range, CancellationToken cancellation) =>
-        new(client, range, await ListAsync(client, range, cancellation).ConfigureAwait(false));
+    internal static async Task<EtcdCache> OpenAsync(EtcdClient client, KeyRange range, bool isOptional,
+        CancellationToken cancellation) =>
+        new(client, range, await ListAsync(client, range, cancellation, isOptional: isOptional).ConfigureAwait(false));
 
     /// <summary>
     /// Whether a first read has failed for an outage, or because a limit or the member's memory had no room. A program that may
@@ -389,14 +390,15 @@ public class EtcdCache : IAsyncDisposable
     }
 
     /// <summary>
-    /// Reads a range in pages. If a rate limit refuses the first page, other readers have taken the room and may keep taking it,
-    /// so the read waits for at most the call timeout. A later page also waits for the time that the member names, because the
-    /// earlier pages of a large range exceed the limit by themselves.
+    /// Reads a range in pages. If a rate limit refuses a page, the read waits for the time that the member names, because the
+    /// program's own earlier reads may have taken the room. It then waits for at most the call timeout, because other readers may
+    /// keep taking it.
     /// </summary>
     /// <param name="revision">The revision to read; 0 for the current one.</param>
     /// <param name="outlastsLimit">Whether to wait for a rate limit without end, because no caller waits for the result.</param>
+    /// <param name="isOptional">The caller can go on without the range, so the first page waits only the call timeout.</param>
     internal static async Task<CacheView> ListAsync(EtcdClient client, KeyRange range, CancellationToken cancellation,
-        long revision = 0, bool outlastsLimit = false)
+        long revision = 0, bool outlastsLimit = false, bool isOptional = false)
     {
         TimeSpan? timeout = outlastsLimit ? null : client.Options.CallTimeout;
         var pairs = CacheView.Empty.ToBuilder();
@@ -409,7 +411,7 @@ public class EtcdCache : IAsyncDisposable
             {
                 var options = new RangeOptions { Limit = limit, Revision = revision };
                 page = await client.AtAllowedRateAsync(() => client.RangeAsync(rest, options, cancellation), cancellation,
-                    patience: wait => pairs.Count == 0 ? timeout : timeout + wait).ConfigureAwait(false);
+                    patience: wait => isOptional && pairs.Count == 0 ? timeout : timeout + wait).ConfigureAwait(false);
             }
             catch (EtcdException error) when (limit > 1
                 && error is { Code: StatusCode.ResourceExhausted, IsTransient: false, Kind: not EtcdErrorKind.LimitExceeded })

@@ -87,10 +87,10 @@ public partial class EtcdClient
     /// <summary>Reads a range into a cache, and keeps the cache up to date.</summary>
     /// <exception cref="EtcdException">
     /// No member could be reached, the user may not read the range, or a limit of reads had no room within
-    /// <see cref="EtcdClientOptions.CallTimeout"/>.
+    /// <see cref="EtcdClientOptions.CallTimeout"/> after the time that the member named.
     /// </exception>
     public virtual Task<EtcdCache> OpenCacheAsync(KeyRange range, CancellationToken cancellation = default) =>
-        EtcdCache.OpenAsync(this, range, cancellation);
+        EtcdCache.OpenAsync(this, range, isOptional: false, cancellation);
 
     /// <summary>The time limit for the start of a watch; null for no limit.</summary>
     internal TimeSpan? StartLimit => Options.WaitsForMember ? null : Options.CallTimeout;

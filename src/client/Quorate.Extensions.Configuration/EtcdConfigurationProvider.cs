@@ -113,7 +113,9 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, ICluste
         EtcdCache? cache = null;
         try
         {
-            cache = await _client.OpenCacheAsync(KeyRange.Prefix(_prefix), _closing.Token).ConfigureAwait(false);
+            bool isOptional = _source.Optional || known is not null;
+            cache = await EtcdCache.OpenAsync(_client, KeyRange.Prefix(_prefix), isOptional, _closing.Token)
+                .ConfigureAwait(false);
             Apply(cache.Current, isFirst: true);
             _cache = cache;
         }
@@ -153,7 +155,7 @@ internal sealed class EtcdConfigurationProvider : ConfigurationProvider, ICluste
     /// </param>
     private async Task FollowAsync(EtcdCache? cache, CancellationToken closing)
     {
-        cache ??= await _client.OpenCacheAsync(KeyRange.Prefix(_prefix), closing).ConfigureAwait(false);
+        cache ??= await EtcdCache.OpenAsync(_client, KeyRange.Prefix(_prefix), isOptional: true, closing).ConfigureAwait(false);
         await using (cache.ConfigureAwait(false))
         {
             await foreach (CacheView view in cache.ViewsAsync(closing).ConfigureAwait(false))

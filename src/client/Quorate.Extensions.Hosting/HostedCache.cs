@@ -142,7 +142,8 @@ internal sealed partial class HostedCache<T>(EtcdClient client, string prefix, J
         {
             if (Source is not { } source)
             {
-                source = await client.OpenCacheAsync(KeyRange.Prefix(prefix), cancellation).ConfigureAwait(false);
+                source = await EtcdCache.OpenAsync(client, KeyRange.Prefix(prefix), isOptional, cancellation)
+                    .ConfigureAwait(false);
                 CatchUp(source);
                 _opened.TrySetResult(source);
             }

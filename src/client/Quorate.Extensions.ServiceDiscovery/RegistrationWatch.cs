@@ -21,7 +21,8 @@ internal sealed partial class RegistrationWatch(EtcdClient client, string prefix
     /// <param name="apply">Gets the keys without the prefix, each with its address, or with null if it has none any more.</param>
     public async Task FollowAsync(Action<List<(string Key, ServiceAddress? Address)>> apply, CancellationToken closing)
     {
-        EtcdCache cache = await client.OpenCacheAsync(KeyRange.Prefix(prefix), closing).ConfigureAwait(false);
+        EtcdCache cache = await EtcdCache.OpenAsync(client, KeyRange.Prefix(prefix), isOptional: true, closing)
+            .ConfigureAwait(false);
         await using (cache.ConfigureAwait(false))
         {
             await foreach (CacheView view in cache.ViewsAsync(closing).ConfigureAwait(false))

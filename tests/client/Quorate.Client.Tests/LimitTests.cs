@@ -76,7 +76,7 @@ public sealed class LimitTests : MemberTests
     }
 
     [Fact]
-    public async Task A_cache_waits_beyond_the_call_timeout_for_the_room_that_its_own_pages_have_taken_but_not_for_others()
+    public async Task A_cache_waits_for_the_time_that_a_limit_names_unless_it_is_optional_and_has_read_nothing()
     {
         await Task.WhenAll(Enumerable.Range(0, 1002).Select(number => Etcd.PutAsync($"/a/{number}", new byte[100])));
         await Etcd.AddUserAsync("root", "p");
@@ -88,12 +88,20 @@ public sealed class LimitTests : MemberTests
         Task<EtcdCache> large = root.OpenCacheAsync(KeyRange.Prefix("/a/"));
         await Eventually.HoldsAsync(async () => (await root.ListLimitsAsync())[0].Refusals > 0);
 
-        Task<EtcdCache> late = root.OpenCacheAsync(KeyRange.Prefix("/a/"));
+        // The second cache of a program finds the room taken by its first one.
+        Task<EtcdCache> second = root.OpenCacheAsync(KeyRange.Prefix("/a/1"));
+        Task<EtcdCache> late = EtcdCache.OpenAsync(root, KeyRange.Prefix("/a/"), isOptional: true, CancellationToken.None);
         await AdvanceUntilEndAsync(late);
         Assert.Equal(EtcdErrorKind.LimitExceeded, (await Assert.ThrowsAsync<EtcdException>(() => late)).Kind);
 
+        Task later = EtcdCache.OpenAsync(root, KeyRange.Prefix("/a/"), isOptional: true, CancellationToken.None);
+        await AdvanceUntilEndAsync(later);
+        await Assert.ThrowsAsync<EtcdException>(() => later);
+
         await root.SetLimitAsync(LimitKind.ReadBytesPerSecond, "root", 1_000_000_000);
-        await AdvanceUntilEndAsync(large);
+        await AdvanceUntilEndAsync(Task.WhenAll(large, second));
+        await using EtcdCache small = await second;
+        Assert.Equal(113, small.Current.Pairs.Count);
         await using EtcdCache cache = await large;
         Assert.Equal(1002, cache.Current.Pairs.Count);
 
