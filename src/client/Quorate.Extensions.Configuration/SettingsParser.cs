@@ -87,7 +87,7 @@ internal sealed partial class SettingsParser(ILogger logger)
 
         // Other values, such as templates and IPv6 addresses, have brackets too. They are text, unless they replace JSON.
         bool hasBrackets = trimmed is ['{' or '[', ..] or [.., '}' or ']'];
-        bool mustBeJson = JsonStart().IsMatch(trimmed)
+        bool mustBeJson = JsonStart().IsMatch(trimmed) || UnquotedName().IsMatch(trimmed)
             || (before is { IsJson: true } && (hasBrackets || JsonRemains().IsMatch(trimmed)));
         if (hasBrackets || mustBeJson)
         {
@@ -161,8 +161,16 @@ internal sealed partial class SettingsParser(ILogger logger)
     /// Matches a value that is meant as JSON. It begins with brackets and a quotation mark, or it is an object that has kept the
     /// single quotes of a shell or lost its first brace.
     /// </summary>
-    [GeneratedRegex($$"""^{{Gap}}(?:(?:[\[{]{{Gap}})+["']|'\{\s*"|"[^"{}]*"\s*:.*\}$)""", RegexOptions.Singleline)]
+    [GeneratedRegex($$"""^{{Gap}}(?:(?:[\[{]{{Gap}})+\\?["'“„]|'\{\s*"|"[^"{}]*"\s*:.*\}$)""", RegexOptions.Singleline)]
     private static partial Regex JsonStart();
+
+    /// <summary>
+    /// Matches an object whose names have lost their quotation marks, as in a Windows shell. A placeholder such as {Time:HH} or
+    /// {Price: 0.00} has a name and a colon too, so one name must be followed by a JSON value that is no usual format.
+    /// </summary>
+    [GeneratedRegex("""^'?[\[\s]*\{(?:[^}(]*[,{])?\s*[A-Za-z][\w.-]*"?\s*:"""
+        + """(?:\s*\["|(?:\s*(?:true|false|null|"[^"]*")|\s+[1-9][\d.]*)\s*[,}])""")]
+    private static partial Regex UnquotedName();
 
     /// <summary>
     /// Matches what is typically left of a damaged JSON object: a quoted name followed by a colon, or an empty text.

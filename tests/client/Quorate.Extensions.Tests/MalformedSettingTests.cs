@@ -47,6 +47,12 @@ public sealed class MalformedSettingTests
     [InlineData("""'{ "RequireLogin": true }'""")]
     [InlineData("""[ { "RequireLogin": true } """)]
     [InlineData("""/* note */ { /* note */ "RequireLogin": tru }""")]
+    [InlineData("{RequireLogin: true}")]
+    [InlineData("'{Mode:strict,RequireLogin:true}'")]
+    [InlineData("{ Limits: { Minutes: 5 } }")]
+    [InlineData("""{ RequireLogin": true }""")]
+    [InlineData("""{\"RequireLogin\": true}""")]
+    [InlineData("{ “RequireLogin”: true }")]
     public async Task At_the_first_load_a_malformed_value_fails_unless_the_source_is_optional(string value)
     {
         await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
@@ -68,6 +74,9 @@ public sealed class MalformedSettingTests
     [InlineData("\"{Name}\": {Message}")]
     [InlineData("\"Hello\" to {Name}")]
     [InlineData("{Timestamp:'at' HH:mm}")]
+    [InlineData("{Timestamp:ddd, HH:mm} {Count: 5}")]
+    [InlineData("{Price: 0.00}")]
+    [InlineData("{id:int}")]
     [InlineData("[::1]:80")]
     [InlineData("//host/share/{Name}")]
     public async Task Text_with_brackets_is_no_malformed_JSON(string value)
