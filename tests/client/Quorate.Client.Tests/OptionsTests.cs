@@ -152,6 +152,8 @@ public sealed class OptionsTests
     [InlineData("http://app:secret;secret=secret@a:1")]
     [InlineData("http://app:secret@secret/secret@a:1")]
     [InlineData("http://app:secret@a:port")]
+    [InlineData("http://app:1234,secret@a:1")]
+    [InlineData("http://app:secret@secret,secret@a:1")]
     public void Neither_an_error_nor_the_options_show_a_part_of_a_password_that_breaks_its_URL(string text)
     {
         var options = new EtcdClientOptions { Endpoints = text.Split(',', ';') };
@@ -168,6 +170,8 @@ public sealed class OptionsTests
     [Theory]
     [InlineData("http://app:a%2Fb%2Cc%3B@a:1", "a/b,c;")]
     [InlineData("http://app:a@b?c#@a:1/,unix:@abstract", "a@b?c#")]
+    [InlineData("app:p@a:1,app:p@b:2", "p")]
+    [InlineData("http://a:1,http://app:p@b:2", "p")]
     [InlineData("http://a:1;user=app;password=a/b,c@d", "a/b,c@d")]
     public async Task A_password_may_have_any_character(string text, string password)
     {

@@ -144,11 +144,18 @@ internal static class EffectiveOptions
 
     /// <summary>
     /// A slash, comma or semicolon in a URL's password ends the URL's authority too early, and the password's parts then pass
-    /// for ports, paths or other endpoints. So if a malformed list has an "@" anywhere, any part of it may be secret.
+    /// for ports, paths or other endpoints. So if a malformed list has an "@" anywhere, any part of it may be secret. The
+    /// parts may also be valid, as in "http://app:1234,rest@host". A new user then appears in an endpoint without a scheme.
     /// </summary>
     private static bool MayHaveTornPassword(IReadOnlyList<string> endpoints, ReadOnlySpan<char> rest = default)
     {
         string[] urls = [.. endpoints.Where(each => !string.IsNullOrWhiteSpace(each) && !IsSocket(each))];
+        if (urls.Zip(urls.Skip(1)).Any(pair => HasUser(pair.Second) && !pair.Second.Contains("://", StringComparison.Ordinal)
+            && !(HasUser(pair.First) && UserOf(pair.First).Trim() == UserOf(pair.Second).Trim())))
+        {
+            return true;
+        }
+
         return (rest.Contains('@') || urls.Any(url => url.Contains('@', StringComparison.Ordinal)))
             && urls.Select(WithoutUser).Any(url =>
                 url.Contains('@', StringComparison.Ordinal) || ClientEndpoint.GetValidationError(url) is not null);
