@@ -15,7 +15,7 @@ internal static class EndpointList
         [("${", "}"), ("$(", ")"), ("{{", "}}"), ("<", ">"), ("%", "%"), ("$", "")];
 
     /// <summary>Returns the endpoints in a text, each as it was typed, but completed so that it is unambiguous.</summary>
-    /// <exception cref="CommandException">An endpoint is invalid. The message names it and the reason.</exception>
+    /// <exception cref="CommandException">An endpoint is invalid. The message shows no password.</exception>
     public static IReadOnlyList<string> Parse(string text)
     {
         string list = text.Trim().Trim(s_quotes).Trim();
@@ -24,16 +24,25 @@ internal static class EndpointList
             list = inner;
         }
 
+        // A password may contain separators, so any part of a list with an "@" may be secret.
+        string[] endpoints = [.. list.Split(s_separators, StringSplitOptions.RemoveEmptyEntries)
+            .Select(each => each.Trim(s_quotes)).Where(each => each.Length > 0)];
+        if (endpoints.Any(each => each.Contains('@', StringComparison.Ordinal) && !IsSocket(each)))
+        {
+            throw CommandException.BadArguments("an endpoint must not contain \"@\"; give a user and a password in their flags");
+        }
+
         if (Placeholder(list) is { } placeholder)
         {
             throw CommandException.BadArguments(
                 $"endpoint {GoText.Quote(list)} has {placeholder}, which was not replaced by its value");
         }
 
-        return [.. list.Split(s_separators, StringSplitOptions.RemoveEmptyEntries).Select(each => each.Trim(s_quotes))
-            .Where(each => each.Length > 0)
-            .Select(Complete)];
+        return [.. endpoints.Select(Complete)];
     }
+
+    private static bool IsSocket(string text) =>
+        ClientEndpoint.GetValidationError(text) is null && ClientEndpoint.Parse(text).IsUnix;
 
     /// <summary>Returns a placeholder that a template or a shell has failed to replace; null if there is none.</summary>
     private static string? Placeholder(string text)

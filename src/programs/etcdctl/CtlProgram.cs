@@ -248,8 +248,7 @@ internal static class CtlProgram
 
     private static string WithoutSecrets(FlagSet.Flag flag, string value) => value switch
     {
-        _ when flag.Kind == FlagSet.Kind.Endpoints =>
-            $"[{string.Join(',', value.Split(',').Select(EffectiveOptions.WithoutUser))}]",
+        _ when flag.Kind == FlagSet.Kind.Endpoints => $"[{EffectiveOptions.Describe(value.Split(','))}]",
         not "" when flag == ConnectionFlags.Password || flag == ConnectionFlags.AuthJwtToken => "***",
         _ when flag == ConnectionFlags.User && value.Split(':', 2) is [var name, _] => $"{name}:***",
         _ => value,

@@ -26,6 +26,7 @@ public sealed class EndpointListTests
     [InlineData("http://::1:2379", "http://[::1]:2379")]
     [InlineData("[[::1]:2379,[::2]:2379]", "[::1]:2379 [::2]:2379")]
     [InlineData("unix:///run/etcd.sock", "unix:///run/etcd.sock")]
+    [InlineData("unix:///run/etcd@1.sock", "unix:///run/etcd@1.sock")]
     [InlineData("", "")]
     [NotUnderWine]
     public void An_endpoint_list_is_parsed_into_normalized_addresses(string typed, string expected) =>
@@ -49,4 +50,13 @@ public sealed class EndpointListTests
         Assert.Contains(cause, error.Message, StringComparison.Ordinal);
         Assert.DoesNotContain('\n', error.Message);
     }
+
+    [Theory]
+    [InlineData("http://app:secret@a:1")]
+    [InlineData("http://app:secret,secret@a:1")]
+    [InlineData("http://app:1234/secret@a:1")]
+    [InlineData("http://app:secret%2Fsecret%2C@a:1")]
+    public void The_error_for_an_endpoint_with_a_password_does_not_show_it(string typed) =>
+        Assert.DoesNotContain("secret", Assert.Throws<CommandException>(() => EndpointList.Parse(typed)).Message,
+            StringComparison.Ordinal);
 }
