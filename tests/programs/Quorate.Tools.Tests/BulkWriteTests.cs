@@ -125,7 +125,15 @@ public sealed class BulkWriteTests : IAsyncLifetime
         Assert.Matches("(?s)skip    \"/p/b\"  it was changed later.*--yes is required", await RunAsync(back, code: 1));
         await RunAsync($"{back} -y");
         Assert.Equal("b=theirs early=theirs job/7=held late=theirs lock/7=held", await StateAsync("/p/"));
-        Assert.Equal($"{(_verb == "undo" ? "" : "a=1 b=2 c=3 d=4 e=5 f=6 ")}late=theirs", await StateAsync("/s/"));
+
+        // Somebody has deleted c under its new name, so going back from a rename that has removed the old name leaves it deleted.
+        string sources = _verb switch
+        {
+            "undo" => "",
+            "rename" when !isInterrupted => "a=1 b=2 d=4 e=5 f=6 ",
+            _ => "a=1 b=2 c=3 d=4 e=5 f=6 ",
+        };
+        Assert.Equal($"{sources}late=theirs", await StateAsync("/s/"));
         Assert.Contains("0 to create, 0 to update, 0 to delete, 1 to skip", await RunAsync($"{back} -y"));
     }
 
