@@ -112,11 +112,14 @@ internal sealed class MemberFollower
         // The clock is as good a seed as any, and keeps a simulation in virtual time repeatable.
         var random = new Random(Options.NetworkTime.GetTimestamp().GetHashCode());
         bool wasWoken = false;
-        for (int failures = 0; !_closing.IsCancellationRequested;)
+
+        // Only the first pause is shortened, which spreads clients that have started together over the interval.
+        double share = 0.1 + (0.9 * random.NextDouble());
+        for (int failures = 0; !_closing.IsCancellationRequested; share = 1)
         {
             failures = await _asking.ConfigureAwait(false) ? 0 : failures + 1;
             Task woken = _woken.Task;
-            await woken.WaitAsync(PauseAfter(failures) * (1 - (random.NextDouble() / 4)), Options.NetworkTime, _closing)
+            await woken.WaitAsync(PauseAfter(failures) * share, Options.NetworkTime, _closing)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
             // A login costs the cluster a password hash, and tokens expire within minutes. So an idle client logs in for the list
