@@ -76,7 +76,9 @@ internal static class ChildProcess
 
         // A SIGTERM for the whole process group can end a shell before this process has handled its own, while the shell's step
         // is still shutting down. So that end counts as a stop too, and so does one by Ctrl-\, which steps such as a JVM survive.
-        bool endsSteps = stop.IsCancellationRequested || signal is UnixProcess.Terminate or UnixProcess.Quit;
+        // After a crash of the command, its steps have got no signal. They would keep the lock from a standby for ever.
+        bool hasCrashed = signal is not (0 or UnixProcess.Hangup or UnixProcess.Interrupt) && detector?.HasGot(signal) != true;
+        bool endsSteps = stop.IsCancellationRequested || signal is UnixProcess.Terminate or UnixProcess.Quit || hasCrashed;
 
         // A command that catches Ctrl-C or a hangup ends with a code of failure instead of the signal.
         if (!endsSteps && await exit.ConfigureAwait(false) is { Code: not 0 }

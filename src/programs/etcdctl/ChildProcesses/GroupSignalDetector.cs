@@ -62,7 +62,10 @@ internal sealed class GroupSignalDetector(HelperProcess helper) : IDisposable
         }
     }
 
+    /// <summary>Whether the group has got this signal so far.</summary>
+    public bool HasGot(int signal) => ProcessTable.IsPending(helper.Id, signal);
+
     public void Dispose() => helper.Dispose();
 
-    private bool HasSignal() => ProcessTable.IsPending(helper.Id, UnixProcess.Terminate);
+    private bool HasSignal() => HasGot(UnixProcess.Terminate);
 }

@@ -59,11 +59,11 @@ def outlived(line, number, group=False):
     return call
 
 
-def step_remains(number, then, script='slow-step & wait', target=os.killpg):
+def step_remains(number, then, script='slow-step & wait'):
     """Ends a script by a signal that its step outlives. Once etcdctl waits for that step, or has exited, it does `then`."""
     def call(caller):
         caller.start_job(f'etcdctl lock --ttl=600 $L -- bash -c "{script}"')
-        target(caller.process.pid, number)
+        os.killpg(caller.process.pid, number)
         until(lambda: WAITS in caller.read('output') or caller.process.poll() is not None, 'etcdctl waited or exited')
         if caller.process.poll() is not None:
             return RUNS_ON
@@ -72,9 +72,12 @@ def step_remains(number, then, script='slow-step & wait', target=os.killpg):
     return call
 
 
-def signal_command(etcdctl, number):
-    with open(f'/proc/{etcdctl}/cwd/command') as file:
-        os.kill(int(file.read()), number)
+def crashed_command(caller):
+    """Kills only the command, as the kernel does when memory runs out. Its step would never end by itself."""
+    caller.start_job(r'etcdctl lock --ttl=600 $L -- bash -c "echo \$\$ > command; slow-step & wait"')
+    os.kill(int(caller.read('command')), SIGKILL)
+    caller.process.wait(PATIENCE)
+    return RUNS_ON if caller.is_go and caller.states() else caller.result()
 
 
 def background_after(prefix, number, code):
@@ -238,9 +241,7 @@ TABLE = [
         'finished locked, exit 255', go=RUNS_ON),
     Row('SIGUSR1 to the group, and a step that outlives it', step_remains(SIGUSR1, Caller.let_finish),
         'finished locked, exit 255', go=RUNS_ON),
-    Row('SIGKILL to the command, and a step that outlives it',
-        step_remains(SIGKILL, Caller.let_finish, r'echo \$\$ > command; slow-step & wait', signal_command),
-        'finished locked, exit 255', go=RUNS_ON),
+    Row('SIGKILL to the command, and a step that outlives it', crashed_command, 'got SIGTERM locked, exit 255', go=RUNS_ON),
     Row('a trap that exits after SIGINT, and a step that outlives it',
         step_remains(SIGINT, Caller.let_finish, "trap 'exit 130' INT; slow-step & wait"),
         'finished locked, exit 130', go=RUNS_ON),
