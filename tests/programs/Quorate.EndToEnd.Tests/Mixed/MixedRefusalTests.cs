@@ -80,6 +80,9 @@ public sealed class MixedRefusalTests
         await last.Program!.StopAsync();
         last.ExtraArguments.Add("--election-timeout=50000");
         last.Restart();
+
+        // If the leader stopped while the Go member announces itself, that member would retry only after two such timeouts.
+        await cluster.HealthyAsync();
         foreach (ClusterMember member in cluster.Members[..2])
         {
             await member.Program!.StopAsync();
