@@ -34,7 +34,7 @@ public sealed class EveryHostReplacedTests : IAsyncDisposable
     };
 
     private EtcdClientOptions BehindProxy =>
-        Service with { Endpoints = [$"https://{_proxy}"], MemberCacheFile = null, User = "root", Password = "secret" };
+        Service with { Endpoints = [$"https://{_proxy}"], MemberCacheFile = null, User = "app", Password = "secret" };
 
     public async ValueTask DisposeAsync()
     {
@@ -101,7 +101,8 @@ public sealed class EveryHostReplacedTests : IAsyncDisposable
         await _cluster.InitAsync(HostsFlag);
         await _cluster.ChangeAsync("user add kubernetes --no-password");
         await _cluster.ChangeAsync("user grant-role kubernetes root");
-        await _cluster.Admin.TryWithInputAsync("secret\n", "user", "passwd", "root", "--interactive=false");
+        await _cluster.ChangeAsync("user add app:secret");
+        await _cluster.ChangeAsync("user grant-role app root");
         Ctl issuer = _cluster.With($"--cluster-secret={_cluster.Secret}");
         await issuer.RunAsync("cluster", "issue", "kubernetes", "--pem", $"--out={Folder}/pem");
         await issuer.RunAsync("cluster", "issue", "gateway", $"--out={Folder}/gateway.profile");
