@@ -79,14 +79,13 @@ internal sealed class Relay : IAsyncDisposable
                 lock (_lock)
                 {
                     Connections++;
-                    if (_isCut)
+                    if (_isCut || !TryConnect(member))
                     {
                         client.Dispose();
                         member.Dispose();
                         continue;
                     }
 
-                    member.Connect(LocalSocket.Parse(_target));
                     _open.AddRange([client, member]);
                 }
 
@@ -97,6 +96,20 @@ internal sealed class Relay : IAsyncDisposable
         catch (Exception error) when (error is SocketException or ObjectDisposedException)
         {
             // The test has ended.
+        }
+    }
+
+    /// <summary>Returns false while the target is down, as during its restart.</summary>
+    private bool TryConnect(Socket member)
+    {
+        try
+        {
+            member.Connect(LocalSocket.Parse(_target));
+            return true;
+        }
+        catch (SocketException)
+        {
+            return false;
         }
     }
 

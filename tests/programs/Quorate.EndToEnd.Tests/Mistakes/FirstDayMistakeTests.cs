@@ -13,7 +13,9 @@ public sealed class FirstDayMistakeTests
         await using var mistake = new Mistake("`--data-dir` is one folder above or below the data");
         ClusterMember member = mistake.Add("m1");
         await mistake.FoundAsync();
-        await member.KillAsync();
+
+        // The check reads the name in the database, which a member that is killed in its first moments has not committed yet.
+        await member.Program!.StopAsync();
 
         foreach (string wrong in (string[])[Path.GetDirectoryName(member.DataDirectory)!, $"{member.DataDirectory}/data"])
         {
