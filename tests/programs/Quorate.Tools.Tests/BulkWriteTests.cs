@@ -134,7 +134,8 @@ public sealed class BulkWriteTests : IAsyncLifetime
             _ => "a=1 b=2 c=3 d=4 e=5 f=6 ",
         };
         Assert.Equal($"{sources}late=theirs", await StateAsync("/s/"));
-        Assert.Contains("0 to create, 0 to update, 0 to delete, 1 to skip", await RunAsync($"{back} -y"));
+        int skipped = _verb == "rename" && !isInterrupted ? 2 : 1;
+        Assert.Contains($"0 to create, 0 to update, 0 to delete, {skipped} to skip", await RunAsync($"{back} -y"));
     }
 
     /// <summary>These keys would fit one transaction with the usual limits, which would raise the alarm all the same.</summary>
