@@ -90,7 +90,7 @@ public partial class EtcdClient
             new Maintenance.MaintenanceClient(calls).MoveLeaderAsync(new MoveLeaderRequest { TargetID = target }, options);
     }
 
-    /// <inheritdoc cref="MoveLeaderAsync(ulong, CancellationToken)"/>
+    /// <summary>Like <see cref="MoveLeaderAsync(ulong, CancellationToken)"/>, for a member that is given by its name.</summary>
     /// <param name="target">The name of the new leader, or its id in hexadecimal.</param>
     /// <inheritdoc cref="RemoveMemberAsync(string, CancellationToken)" path="/exception"/>
     public virtual async Task MoveLeaderAsync(string target, CancellationToken cancellation = default)
