@@ -5,7 +5,7 @@ using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
 using Quorate.Storage.Wal;

@@ -23,8 +23,7 @@ public sealed class LayoutTests
     [InlineData("Raft")]
     [InlineData("Auth")]
     [InlineData("Storage/Wal")]
-    [InlineData("Replication/Starting", "Replication/Restarting", "Replication/Lifecycle", "Replication/Joining")]
-    [InlineData("Replication/Membership", "Replication/Spares", "Replication/Recovering", "Replication/Upkeep/Corruption")]
+    [InlineData("Replication/Membership", "Replication/Spares", "Replication/Start", "Replication/Upkeep/Corruption")]
     [InlineData("Server/Api/Calls")]
     [InlineData("Backup/Restore", "Backup/Recovery")]
     public void Code_that_decides_on_data_identity_or_access_hides_no_if_in_an_assignment(params string[] folders)

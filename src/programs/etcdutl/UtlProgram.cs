@@ -5,7 +5,7 @@ using Quorate.Server.Replication;
 using Quorate.Storage;
 using Quorate.Tools;
 using Quorate.Tools.Du;
-using Quorate.Tools.Undo;
+using Quorate.Tools.Plans;
 
 namespace Quorate.Etcdutl;
 

@@ -4,7 +4,7 @@ using Quorate.Client.Connections;
 using Quorate.Etcdctl.Browser;
 using Quorate.Etcdctl.Commands;
 using Quorate.Testing;
-using Quorate.Tools.Undo;
+using Quorate.Tools.Plans;
 
 namespace Quorate.Tools.Tests;
 

@@ -1,5 +1,5 @@
 using Google.Protobuf;
-using Quorate.Tools.Undo;
+using Quorate.Tools.Plans;
 
 namespace Quorate.Tools.Tests;
 

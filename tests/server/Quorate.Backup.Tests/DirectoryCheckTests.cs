@@ -1,6 +1,6 @@
 using Quorate.Backup.Offline;
 using Quorate.Mvcc.Backing;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;
 

@@ -1,8 +1,8 @@
 using Quorate.Backup.Offline;
 using Quorate.Backup.Recovery;
 using Quorate.Client;
-using Quorate.Replication.Recovering;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
+using Quorate.Replication.Start.Recovery;
 using Quorate.Server.Hosting;
 
 namespace Quorate.Backup.Tests;

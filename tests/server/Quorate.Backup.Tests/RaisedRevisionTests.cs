@@ -1,5 +1,5 @@
 using Quorate.Backup.Restore;
-using Quorate.Replication.Recovering;
+using Quorate.Replication.Start.Recovery;
 
 namespace Quorate.Backup.Tests;
 

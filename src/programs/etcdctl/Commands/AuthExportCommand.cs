@@ -2,7 +2,7 @@ using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Access;
 using Quorate.Etcdctl.Output;
-using Quorate.Tools.Undo;
+using Quorate.Tools.Plans;
 
 namespace Quorate.Etcdctl.Commands;
 

@@ -4,7 +4,7 @@ using Quorate.Client;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Access;
-using Quorate.Tools.Undo;
+using Quorate.Tools.Plans;
 
 namespace Quorate.Etcdctl.Commands;
 

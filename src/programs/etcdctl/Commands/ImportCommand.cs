@@ -4,7 +4,7 @@ using Quorate.Admin.Plans;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Terminal;
-using Quorate.Tools.Undo;
+using Quorate.Tools.Plans;
 
 namespace Quorate.Etcdctl.Commands;
 

@@ -3,7 +3,7 @@ using Quorate.Admin.Moving;
 using Quorate.Admin.Plans;
 using Quorate.Client;
 using Quorate.CommandLine;
-using Quorate.Tools.Undo;
+using Quorate.Tools.Plans;
 
 namespace Quorate.Etcdctl.Commands;
 

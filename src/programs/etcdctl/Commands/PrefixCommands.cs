@@ -2,7 +2,7 @@ using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Etcdctl.Terminal;
 using Quorate.Tools;
-using Quorate.Tools.Undo;
+using Quorate.Tools.Plans;
 
 namespace Quorate.Etcdctl.Commands;
 

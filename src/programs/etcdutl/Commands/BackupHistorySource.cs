@@ -6,7 +6,7 @@ using Quorate.Backup.Stores;
 using Quorate.Backup.Undo;
 using Quorate.CommandLine;
 using Quorate.Protocol.KeyValues;
-using Quorate.Tools.Undo;
+using Quorate.Tools.Plans;
 
 namespace Quorate.Etcdutl.Commands;
 

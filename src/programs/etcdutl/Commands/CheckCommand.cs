@@ -1,9 +1,9 @@
 using Quorate.Auth;
 using Quorate.Backup.Offline;
 using Quorate.CommandLine;
-using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
+using Quorate.Replication.Start.Rules;
 
 namespace Quorate.Etcdutl.Commands;
 

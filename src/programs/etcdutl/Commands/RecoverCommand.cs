@@ -6,8 +6,8 @@ using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Protocol.Transport.Issuing;
 using Quorate.Protocol.Transport.Tls;
-using Quorate.Replication.Recovering;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
+using Quorate.Replication.Start.Recovery;
 using Quorate.Tools;
 
 namespace Quorate.Etcdutl.Commands;

@@ -1,5 +1,5 @@
 using Quorate.Backup.Recovery;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 
 namespace Quorate.Etcdutl.Commands;
 

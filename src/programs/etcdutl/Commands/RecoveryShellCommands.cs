@@ -3,7 +3,7 @@ using Quorate.Backup.Recovery;
 using Quorate.CommandLine;
 using Quorate.Protocol.Transport;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Storage.Files;
 
 namespace Quorate.Etcdutl.Commands;

@@ -1,6 +1,6 @@
 using Quorate.Backup.Offline;
 using Quorate.CommandLine;
-using Quorate.Replication.Recovering;
+using Quorate.Replication.Start.Recovery;
 
 namespace Quorate.Etcdutl.Commands;
 

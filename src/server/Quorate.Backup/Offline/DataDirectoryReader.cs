@@ -1,4 +1,4 @@
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Storage;
 using Quorate.Storage.Bolt;
 

@@ -1,5 +1,5 @@
 using Quorate.Mvcc.Backing;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;

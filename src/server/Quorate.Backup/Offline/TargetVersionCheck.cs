@@ -1,5 +1,5 @@
 using Quorate.Replication.Membership;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 
 namespace Quorate.Backup.Offline;
 

@@ -1,7 +1,7 @@
 using Quorate.CommandLine;
 using Quorate.Protocol.Transport;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Server.Hosting;
 
 namespace Quorate.Backup.Recovery;

@@ -4,8 +4,8 @@ using Quorate.Backup.Restore;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol;
 using Quorate.Raft.Messages;
-using Quorate.Replication.Recovering;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
+using Quorate.Replication.Start.Recovery;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 

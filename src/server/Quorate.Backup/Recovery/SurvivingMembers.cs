@@ -1,6 +1,6 @@
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 
 namespace Quorate.Backup.Recovery;
 

@@ -2,7 +2,7 @@ using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Urls;
 using Quorate.Protocol.Transport;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Server.Hosting;
 using Quorate.Server.Replication;
 

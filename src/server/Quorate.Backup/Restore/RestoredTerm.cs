@@ -1,6 +1,6 @@
 using Quorate.Backup.Archive;
 using Quorate.Raft.Messages;
-using Quorate.Replication.Recovering;
+using Quorate.Replication.Start.Recovery;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 

@@ -1,8 +1,8 @@
 using System.Security.Cryptography;
 using Quorate.Backup.Archive;
 using Quorate.Diagnostics.Logging;
-using Quorate.Replication.Recovering;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
+using Quorate.Replication.Start.Recovery;
 using Quorate.Storage.Bolt;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;

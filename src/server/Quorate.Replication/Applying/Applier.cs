@@ -9,7 +9,7 @@ using Quorate.Replication.Context;
 using Quorate.Replication.Health;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Queues;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 using static Quorate.Raft.Verification.Invariant;
 
 namespace Quorate.Replication.Applying;

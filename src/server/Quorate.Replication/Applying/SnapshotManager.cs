@@ -2,7 +2,7 @@ using Quorate.Raft.Messages;
 using Quorate.Replication.Context;
 using Quorate.Replication.Health;
 using Quorate.Replication.Queues;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Storage.Wal;
 
 namespace Quorate.Replication.Applying;

@@ -3,10 +3,10 @@ using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
 using Quorate.Replication.Health;
-using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 using Quorate.Replication.Queues;
+using Quorate.Replication.Start.Rules;
 using Quorate.Storage.Files;
 
 namespace Quorate.Replication.Context;

@@ -1,7 +1,7 @@
 using Quorate.Protocol.Verdicts;
 using Quorate.Raft;
 using Quorate.Replication.Context;
-using Quorate.Replication.Lifecycle;
+using Quorate.Replication.Start.Rules;
 
 namespace Quorate.Replication.Loop;
 

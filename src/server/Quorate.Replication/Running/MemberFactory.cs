@@ -3,7 +3,7 @@ using Quorate.Diagnostics.Supervision;
 using Quorate.Fairness;
 using Quorate.Raft.Verification;
 using Quorate.Replication.Context;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;
 

@@ -9,7 +9,7 @@ using Quorate.Replication.Peers;
 using Quorate.Replication.Queues;
 using Quorate.Replication.Requests;
 using Quorate.Replication.Spares;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Replication.Upkeep;
 using Quorate.Replication.Upkeep.Alarms;
 using Quorate.Replication.Upkeep.Corruption;

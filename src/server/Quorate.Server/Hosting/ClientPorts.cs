@@ -1,6 +1,6 @@
 using Quorate.Diagnostics.Logging;
 using Quorate.Replication;
-using Quorate.Replication.Joining;
+using Quorate.Replication.Start.Joining;
 using Quorate.Server.Hosting.Joining;
 
 namespace Quorate.Server.Hosting;

@@ -10,7 +10,7 @@ using Quorate.Diagnostics.Settings;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Diagnostics.Systemd;
 using Quorate.Raft.Verification;
-using Quorate.Replication.Restarting;
+using Quorate.Replication.Start;
 using Quorate.Server.Api.Services;
 using Quorate.Server.Hosting.Configuration;
 using Quorate.Server.Hosting.Discovery;

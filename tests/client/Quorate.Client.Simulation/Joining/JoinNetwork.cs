@@ -3,7 +3,7 @@ using Grpc.Core;
 using Quorate.Client.Simulation.Core;
 using Quorate.Protocol;
 using Quorate.Protocol.Verdicts;
-using Quorate.Replication.Joining;
+using Quorate.Replication.Start.Joining;
 using Quorate.Simulation.Cluster;
 using Member = Quorate.Replication.Running.Member;
 

@@ -1,5 +1,5 @@
 using Quorate.Client.Simulation.Core;
-using Quorate.Replication.Joining;
+using Quorate.Replication.Start.Joining;
 using Quorate.Simulation.Cluster;
 
 namespace Quorate.Client.Simulation.Joining;

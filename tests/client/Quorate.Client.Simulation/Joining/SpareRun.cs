@@ -1,6 +1,6 @@
 using Quorate.Client.Simulation.Core;
 using Quorate.Protocol.Verdicts;
-using Quorate.Replication.Joining;
+using Quorate.Replication.Start.Joining;
 using Quorate.Simulation.Cluster;
 using Quorate.Simulation.Disks;
 

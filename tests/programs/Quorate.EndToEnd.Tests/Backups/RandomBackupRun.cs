@@ -6,7 +6,7 @@ using Quorate.Backup.Offline;
 using Quorate.Backup.Recovery;
 using Quorate.Backup.Stores;
 using Quorate.Backup.Verification;
-using Quorate.Replication.Recovering;
+using Quorate.Replication.Start.Recovery;
 
 namespace Quorate.EndToEnd.Tests.Backups;
 

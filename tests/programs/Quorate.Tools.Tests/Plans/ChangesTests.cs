@@ -3,7 +3,7 @@ using System.Text.RegularExpressions;
 using Quorate.Client;
 using Quorate.CommandLine;
 using Quorate.Protocol.KeyValues;
-using Quorate.Tools.Undo;
+using Quorate.Tools.Plans;
 
 namespace Quorate.Tools.Tests.Plans;
 

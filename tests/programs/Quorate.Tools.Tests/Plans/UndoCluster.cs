@@ -4,7 +4,7 @@ using Quorate.CommandLine;
 using Quorate.Etcdutl;
 using Quorate.Etcdutl.Commands;
 using Quorate.Testing;
-using Quorate.Tools.Undo;
+using Quorate.Tools.Plans;
 
 namespace Quorate.Tools.Tests.Plans;
 

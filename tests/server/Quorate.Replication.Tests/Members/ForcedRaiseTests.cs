@@ -1,7 +1,7 @@
 using Google.Protobuf;
 using Quorate.Mvcc;
 using Quorate.Protocol;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Files;

@@ -1,6 +1,6 @@
-using Quorate.Replication.Joining;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
+using Quorate.Replication.Start.Joining;
 using Quorate.Server.Replication;
 using Quorate.Storage.Files;
 using Quorate.Storage.Wal;

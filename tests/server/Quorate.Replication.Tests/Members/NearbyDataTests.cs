@@ -1,6 +1,6 @@
-using Quorate.Replication.Joining;
 using Quorate.Replication.Running;
-using Quorate.Replication.Tests.Joining;
+using Quorate.Replication.Start.Joining;
+using Quorate.Replication.Tests.Start.Joining;
 using Quorate.Server.Replication;
 
 namespace Quorate.Replication.Tests.Members;

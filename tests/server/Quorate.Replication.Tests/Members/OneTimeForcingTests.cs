@@ -1,4 +1,4 @@
-using Quorate.Replication.Restarting;
+using Quorate.Replication.Start;
 using Quorate.Storage.Bolt;
 
 namespace Quorate.Replication.Tests.Members;

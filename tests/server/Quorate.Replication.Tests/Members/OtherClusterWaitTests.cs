@@ -1,5 +1,5 @@
-using Quorate.Replication.Restarting;
 using Quorate.Replication.Running;
+using Quorate.Replication.Start;
 
 namespace Quorate.Replication.Tests.Members;
 

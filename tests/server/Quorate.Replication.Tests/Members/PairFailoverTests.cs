@@ -1,5 +1,5 @@
-using Quorate.Replication.Starting;
-using Quorate.Replication.Tests.Joining;
+using Quorate.Replication.Start.Bootstrap;
+using Quorate.Replication.Tests.Start.Joining;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 

@@ -1,7 +1,7 @@
 using Quorate.Mvcc.Backing;
 using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Server.Replication;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;

@@ -2,7 +2,7 @@ using Google.Protobuf;
 using Quorate.Mvcc.Backing;
 using Quorate.Protocol.KeyValues;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Simulation.Disks;
 using Quorate.Storage.Files;
 using Quorate.Storage.Schema;

@@ -1,5 +1,5 @@
 using Quorate.Replication;
-using Quorate.Replication.Restarting;
+using Quorate.Replication.Start;
 using Quorate.Server.Peers;
 using RunningMember = Quorate.Replication.Running.Member;
 

@@ -25,7 +25,8 @@ public sealed class AccessRestrictionTests : IDisposable
 
         Assert.Equal(["a", "b"], options.Security.PeerCertAllowedCn.Value);
         Assert.Equal(["a", "b"],
-            Quorate.Replication.Starting.InitialCluster.Parse("a=http://a:1, b=http://b:1, ").Select(member => member.Name));
+            Quorate.Replication.Start.Bootstrap.InitialCluster.Parse("a=http://a:1, b=http://b:1, ")
+                .Select(member => member.Name));
     }
 
     [Fact]

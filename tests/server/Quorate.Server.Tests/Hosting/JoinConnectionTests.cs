@@ -1,4 +1,4 @@
-using Quorate.Replication.Joining;
+using Quorate.Replication.Start.Joining;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Hosting.Settings;

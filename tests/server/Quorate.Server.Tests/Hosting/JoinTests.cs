@@ -7,7 +7,7 @@ using Quorate.Client;
 using Quorate.Protocol;
 using Quorate.Protocol.Transport;
 using Quorate.Protocol.Transport.NameResolution;
-using Quorate.Replication.Joining;
+using Quorate.Replication.Start.Joining;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Hosting.Network;

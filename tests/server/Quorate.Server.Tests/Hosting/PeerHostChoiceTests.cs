@@ -1,6 +1,6 @@
 using System.Net;
-using Quorate.Replication.Joining;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Start.Joining;
 using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Hosting.Network;
 using Quorate.Server.Hosting.Settings;

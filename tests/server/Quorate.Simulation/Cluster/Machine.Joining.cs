@@ -1,8 +1,8 @@
 using Quorate.Replication;
-using Quorate.Replication.Joining;
 using Quorate.Replication.Peers;
-using Quorate.Replication.Restarting;
 using Quorate.Replication.Running;
+using Quorate.Replication.Start;
+using Quorate.Replication.Start.Joining;
 using Quorate.Simulation.Disks;
 
 namespace Quorate.Simulation.Cluster;

@@ -1,8 +1,8 @@
 using System.Runtime.ExceptionServices;
 using Quorate.Raft.Verification;
-using Quorate.Replication.Restarting;
 using Quorate.Replication.Running;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;
 using Quorate.Simulation.Time;

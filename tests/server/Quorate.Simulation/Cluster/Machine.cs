@@ -3,7 +3,7 @@ using Quorate.Replication;
 using Quorate.Replication.Health;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Running;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Replication.Upkeep.Alarms;
 using Quorate.Server.Replication;
 using Quorate.Simulation.Disks;

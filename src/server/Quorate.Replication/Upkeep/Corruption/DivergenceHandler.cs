@@ -1,6 +1,6 @@
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 
 namespace Quorate.Replication.Upkeep.Corruption;
 

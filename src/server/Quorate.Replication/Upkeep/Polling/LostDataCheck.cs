@@ -4,7 +4,7 @@ using Quorate.Replication.Applying;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
 
 namespace Quorate.Replication.Upkeep.Polling;
 

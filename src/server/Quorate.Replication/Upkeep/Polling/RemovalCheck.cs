@@ -1,10 +1,10 @@
 using System.Collections.Concurrent;
 using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Context;
-using Quorate.Replication.Lifecycle;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
+using Quorate.Replication.Start.Rules;
 
 namespace Quorate.Replication.Upkeep.Polling;
 

@@ -7,7 +7,7 @@ using Quorate.Http.Hosting;
 using Quorate.Http.Listening;
 using Quorate.Http.Tls;
 using Quorate.Protocol.Transport;
-using Quorate.Replication.Joining;
+using Quorate.Replication.Start.Joining;
 using Quorate.Server.Hosting.Settings;
 
 namespace Quorate.Server.Hosting.Joining;

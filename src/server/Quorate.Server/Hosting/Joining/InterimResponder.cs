@@ -3,7 +3,7 @@ using Microsoft.AspNetCore.Http;
 using Quorate.Http.Callers;
 using Quorate.Http.Tls;
 using Quorate.Protocol;
-using Quorate.Replication.Joining;
+using Quorate.Replication.Start.Joining;
 using Quorate.Server.Api.Endpoints;
 
 namespace Quorate.Server.Hosting.Joining;

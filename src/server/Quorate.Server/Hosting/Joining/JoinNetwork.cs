@@ -12,8 +12,8 @@ using Quorate.Protocol.Transport.Issuing;
 using Quorate.Protocol.Transport.NameResolution;
 using Quorate.Protocol.Transport.Tls;
 using Quorate.Protocol.Verdicts;
-using Quorate.Replication.Joining;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Start.Joining;
 using Quorate.Server.Hosting.Flags;
 
 namespace Quorate.Server.Hosting.Joining;

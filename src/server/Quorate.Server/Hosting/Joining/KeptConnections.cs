@@ -1,5 +1,5 @@
 using Quorate.Client;
-using Quorate.Replication.Joining;
+using Quorate.Replication.Start.Joining;
 
 namespace Quorate.Server.Hosting.Joining;
 

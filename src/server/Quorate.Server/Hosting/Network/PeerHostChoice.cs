@@ -2,8 +2,8 @@ using System.Net;
 using Quorate.Diagnostics.Logging;
 using Quorate.Protocol.Transport;
 using Quorate.Protocol.Transport.Tls;
-using Quorate.Replication.Joining;
 using Quorate.Replication.Membership;
+using Quorate.Replication.Start.Joining;
 using Quorate.Server.Hosting.Joining;
 using Quorate.Server.Hosting.Settings;
 

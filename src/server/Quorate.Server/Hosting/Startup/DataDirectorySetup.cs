@@ -1,6 +1,6 @@
 using Quorate.Diagnostics.Logging;
-using Quorate.Replication.Joining;
-using Quorate.Replication.Starting;
+using Quorate.Replication.Start.Bootstrap;
+using Quorate.Replication.Start.Joining;
 using Quorate.Storage.Files;
 
 namespace Quorate.Server.Hosting.Startup;
