@@ -79,6 +79,10 @@
     - href: reference/http.md
     - href: reference/remembered-members.md
     - href: reference/compatibility.md
+    - href: reference/diagnostics.md
+    - href: reference/locks.md
+    - href: reference/plans.md
+    - href: reference/recovery.md
     - href: reference/backup-format.md
     - href: reference/data-directory.md
     - href: reference/systems.md
