@@ -14,16 +14,17 @@
     - href: concepts/glossary.md
 - name: Operations
   items:
+    - href: operations/installing.md
     - href: operations/checklist.md
     - href: operations/sizing.md
     - href: ../deploy/README.md
     - href: ../deploy/kubernetes.md
     - href: operations/members.md
     - href: operations/spares.md
-    - href: operations/autoscaling.md
     - href: operations/replicas.md
     - href: operations/standby-site.md
     - href: operations/configuring.md
+    - href: operations/restarting.md
     - href: operations/securing.md
     - href: operations/authentication.md
     - href: operations/company-certificates.md
@@ -77,6 +78,10 @@
     - href: reference/etcdutl.md
     - href: reference/metrics.md
     - href: reference/http.md
+    - href: reference/membership.md
+    - href: reference/addresses.md
+    - href: reference/memory.md
+    - href: reference/deployment.md
     - href: reference/remembered-members.md
     - href: reference/compatibility.md
     - href: reference/diagnostics.md

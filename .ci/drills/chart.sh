@@ -17,7 +17,7 @@ manual() { # manual HEADING NUMBER [PATTERN [FLAG]]: runs a block of the page, o
   commands=$(block deploy/kubernetes.md "$1" "$2" | grep -e "${3:-.}") && bash -exo pipefail -c "$commands ${4:-}" &>> manual.log
 }
 edit_values() { jq "$1" values.yaml > values.new && mv values.new values.yaml; } # edit_values FILTER
-set_values() { edit_values "$1" && manual Install 1 ^helm; }
+set_values() { edit_values "$1" && manual '1. Install the chart' 1 ^helm; }
 k() { kubectl -n quorate "$@"; }
 client() { # client ARGUMENT...: through the Service, or at $endpoint; as root, or with $profile
   etcdctl --profile "${profile:-root}.profile" --endpoints "${endpoint:-etcd-client.quorate.svc}" --dial-timeout 2m \
@@ -70,7 +70,7 @@ expect_no_cluster() {
 
 initialize_automatically() {
   jq '.image = "registry.example/quorate:VERSION" | .replicas = 1' "$checkout/.ci/drills/chart-values.json" > values.yaml
-  manual Install 1 'create namespace\|secret'
+  manual '1. Install the chart' 1 'create namespace\|secret'
   manual 'Initialize automatically' 1 '^helm' "--timeout=${patience}s"
   k exec etcd-0 -- etcdctl put key value > /dev/null
   helm -n quorate uninstall etcd --wait "--timeout=${patience}s" &>> manual.log
@@ -107,11 +107,11 @@ lose_all_volumes_then_upgrade_and_roll_back() {
 
 install_the_previous_release() {
   cp "$checkout/.ci/drills/chart-values.json" values.yaml
-  manual Install 1 'create namespace'
+  manual '1. Install the chart' 1 'create namespace'
   kubectl label namespace quorate pod-security.kubernetes.io/enforce=restricted > /dev/null
-  manual Install 1 'secret\|^helm'
-  manual Install 2
-  manual Install 3
+  manual '1. Install the chart' 1 'secret\|^helm'
+  manual '2. Initialize the cluster' 1
+  manual '3. Connect an application' 1
   issue root
   start_writer slow_client
   check 3
@@ -144,7 +144,7 @@ lose_a_volume() {
 rotate_the_secret() {
   cp root.profile old.profile
   etcdctl cluster secret rotate cluster.secret &>> manual.log
-  manual Install 4
+  manual 'Rotate the CAs' 1
   issue root
   check 3
   profile=old client get key
@@ -155,7 +155,7 @@ retire_the_old_CAs() { # This follows a restart of all members, which otherwise 
   kubectl -n quorate port-forward etcd-0 2379 &>> manual.log &
   wait_for etcdctl --dial-timeout 2m --command-timeout 1m cluster secret retire cluster.secret
   kill $!
-  manual Install 4
+  manual 'Rotate the CAs' 1
   for number in 0 1 2; do
     profile=old wait_for prints 'remote error: tls' member $number get key
   done
@@ -178,10 +178,10 @@ survive_a_burst() { # the responses add up to twice the memory limit
 }
 
 back_up_and_restore() {
-  manual 'Backup and monitoring' 2
+  manual '1. Give the backup a user' 1
   set_values '.backup = {enabled: true, profileSecret: "etcd-backup"}'
   k rollout status "--timeout=${patience}s" statefulset/etcd-backup > /dev/null
-  wait_for manual 'Backup and monitoring' 1
+  wait_for manual '2. Start and verify the backup' 1
   await_writes
   # A restore discards what the backup has not stored yet, so the writer pauses here.
   stop_writer
@@ -189,16 +189,16 @@ back_up_and_restore() {
   wait_for prints last-key k exec etcd-backup-0 -- etcdutl changes --from /var/lib/backup/etcd
   helm -n quorate history etcd -o json | jq last.revision > before-restore
   set_values '.replicas = 0 | .rescue.enabled = true'
-  manual Restore 1
-  manual Restore 2 'backup restore'
+  manual '1. Start the rescue pod' 1
+  manual '2. Restore the data' 1 'backup restore'
   set_values '.dataFolder = "restored" | .replicas = 3 | .rescue.enabled = false'
   start_writer slow_client
   check 3
   wait_for prints unexpected k exec etcd-backup-0 -- etcdutl backup list /var/lib/backup/etcd
   k wait "--timeout=${patience}s" --for=delete pod/etcd-rescue > /dev/null
   set_values '.rescue.enabled = true'
-  manual Restore 1 etcd-rescue
-  manual Restore 3
+  manual '1. Start the rescue pod' 1 etcd-rescue
+  manual '4. Accept the new backup series' 1
   set_values '.rescue.enabled = false'
 }
 

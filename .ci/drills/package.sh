@@ -35,6 +35,7 @@ verify() {
 }
 
 install_member() {
+  local guide=docs/operations/installing.md
   release=previous
   step "install $(version_of $release) with a secret, on ext4"
   guest "echo 'APT::Get::Assume-Yes true;' > /etc/apt/apt.conf.d/unattended; ln -s /share/*.deb .
@@ -42,9 +43,13 @@ install_member() {
     mkfs.ext4 -q /dev/vdb; mount --mkdir /var/lib/quorate"
   manual docs/reference/releases.md "Debian and Ubuntu"
   # With frequent snapshots, a start after a power cut also depends on those.
-  block deploy/README.md systemd 2 | sed -e '/^join:/s/,.*//' -e '$a snapshot-count: 20' |
+  block $guide "3. Configure the members" | sed -e '/^join:/s/,.*//' -e '$a snapshot-count: 20' |
     guest "sed -i /^name:/d $settings; cat >> $settings"
-  manual deploy/README.md systemd 3
+  manual $guide "2. Create the cluster secret"
+  manual $guide "2. Create the cluster secret" 2
+  manual $guide "4. Start the members"
+  manual $guide "5. Initialize the cluster"
+  manual $guide "6. Check the cluster"
   guest 'cat cluster.secret' | install -m 600 /dev/stdin "$work/cluster.secret"
   guest "install -g quorate -m 640 admin.profile /etc/quorate/backup.profile
     sed -i -e /^ETCDCTL_ENDPOINTS/d -e s/^#ETCDCTL_PROFILE/ETCDCTL_PROFILE/ /etc/quorate/backup.env

@@ -3,7 +3,7 @@ using Quorate.EndToEnd.Tests.Processes;
 
 namespace Quorate.EndToEnd.Tests.Stories;
 
-/// <summary>Runs the commands of "Create a cluster" in docs/operations/members.md, with different addresses.</summary>
+/// <summary>Runs the commands of "An open cluster for tests" in docs/operations/installing.md, at other addresses.</summary>
 public sealed partial class JoinStory : IAsyncDisposable
 {
     private const string Voter = "this member is a voter of its cluster";
@@ -25,7 +25,7 @@ public sealed partial class JoinStory : IAsyncDisposable
     public async Task Etcdctl_cluster_init_waits_until_every_member_has_confirmed_an_empty_data_directory()
     {
         Host[] hosts = Host.Loopbacks(3);
-        string[][] commands = [.. ManualShell.Blocks("members.md", "Create a cluster").Select(block =>
+        string[][] commands = [.. ManualShell.Blocks("installing.md", "An open cluster for tests").Select(block =>
             Address().Replace(block, address => hosts[address.Value[^1] - '1'].Address).Split(' ')[1..])];
         Assert.Equal(2, commands.Length);
         void StartMember(int index) => Start($"m{index + 1}", hosts[index], commands[0]);
