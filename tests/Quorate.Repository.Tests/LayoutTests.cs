@@ -42,6 +42,15 @@ public sealed class LayoutTests
         Checkout.Sources.Where(file => file.Text.Contains("FlushToDisk", StringComparison.OrdinalIgnoreCase)
             || file.Text.Contains("Flush(true)", StringComparison.Ordinal)).Select(file => file.Path));
 
+    /// <summary>
+    /// A handler that skipped its checks while authentication is off would serve external callers. It must ask
+    /// <c>CallerIdentity.MustCheck</c>. The two exceptions check callers again after authentication was enabled.
+    /// </summary>
+    [Fact]
+    public void No_handler_asks_whether_authentication_is_enabled() => Assert.Equal(["Contender.cs", "WatchPermissions.cs"],
+        Checkout.Sources.Where(file => file.Folder.Split('/') is [.., "Quorate.Server", "Api", "Services" or "Locking" or "Rpc"]
+            && file.Text.Contains("IsEnabled", StringComparison.Ordinal)).Select(file => Path.GetFileName(file.Path)).Order());
+
     [Fact]
     public void Imports_are_sorted() => AssertNone(Checkout.AllSources.SelectMany(StyleRules.FindUnsortedImports));
 

@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace Quorate.Auth;
 
 /// <summary>
@@ -5,12 +7,19 @@ namespace Quorate.Auth;
 /// </summary>
 internal sealed record AuthInfo(string Username, ulong Revision)
 {
+    /// <summary>Whether only an external CA vouches for the caller's connection. A log entry does not record it.</summary>
+    internal bool IsExternal { get; init; }
+
     /// <summary>
     /// The snapshot of users and roles against which a simple token or a certificate was checked. <c>AuthView.Upholds</c>
     /// compares it with the current one, so that a change which takes nothing from this caller does not fail its call. It is null
     /// for a JWT and for the header of a log entry, which any later change makes outdated.
     /// </summary>
     internal AuthView? Basis { get; init; }
+
+    /// <summary>A caller without a user is null, unless it needs an object to carry <see cref="IsExternal"/>.</summary>
+    internal static bool IsNameless([NotNullWhen(false)] AuthInfo? caller) =>
+        caller is null or { IsExternal: true, Username: "" };
 
     public bool Equals(AuthInfo? other) => Username == other?.Username && Revision == other.Revision;
 

@@ -4,7 +4,7 @@ using Quorate.Protocol;
 
 namespace Quorate.Auth;
 
-/// <summary>Checks of permissions (spec 03 §6.6, §6.7). While auth is off, every check passes.</summary>
+/// <summary>Checks of permissions (spec 03 §6.6, §6.7). While auth is off, all callers pass but external ones.</summary>
 internal sealed partial class AuthStore
 {
     /// <summary>
@@ -29,7 +29,8 @@ internal sealed partial class AuthStore
     /// </summary>
     private void CheckAge(AuthInfo? caller)
     {
-        if (caller is not null && View is { IsEnabled: true } view && caller.Revision < view.Revision && !view.Upholds(caller))
+        AuthView view = View;
+        if (view.AppliesTo(caller) && !AuthInfo.IsNameless(caller) && caller.Revision < view.Revision && !view.Upholds(caller))
         {
             throw EtcdErrors.AuthOldRevision;
         }
@@ -68,12 +69,12 @@ internal sealed partial class AuthStore
     private void CheckRootRole(AuthInfo? caller)
     {
         AuthView view = View;
-        if (!view.IsEnabled)
+        if (!view.AppliesTo(caller))
         {
             return;
         }
 
-        if (caller is null)
+        if (AuthInfo.IsNameless(caller))
         {
             throw EtcdErrors.UserNameEmpty;
         }
@@ -92,7 +93,7 @@ internal sealed partial class AuthStore
     /// <summary>Throws an error if auth is on and the call has no authenticated user. No permission is checked.</summary>
     public void CheckCaller(AuthInfo? caller)
     {
-        if (IsEnabled && caller is null)
+        if (View.AppliesTo(caller) && AuthInfo.IsNameless(caller))
         {
             throw EtcdErrors.UserNameEmpty;
         }
@@ -102,7 +103,7 @@ internal sealed partial class AuthStore
     internal void CheckUser(AuthInfo? caller)
     {
         CheckAge(caller);
-        if (View is { IsEnabled: true } view && !view.Users.ContainsKey(caller?.Username ?? ""))
+        if (View is var view && view.AppliesTo(caller) && !view.Users.ContainsKey(caller?.Username ?? ""))
         {
             throw caller is { Username.Length: > 0 } ? EtcdErrors.PermissionDenied : EtcdErrors.UserNameEmpty;
         }
@@ -112,7 +113,8 @@ internal sealed partial class AuthStore
     /// Whether a user may lack permission for some key, which is so if auth is on and the user does not have the root role. For
     /// any other user, the keys of a lease need not be collected for a check.
     /// </summary>
-    internal bool IsRestricted(string? user) => View is { IsEnabled: true } view && (user is null || !view.HasRootRole(user));
+    internal bool IsRestricted(AuthInfo? caller) =>
+        View is var view && view.AppliesTo(caller) && (caller is null || !view.HasRootRole(caller.Username));
 
     /// <summary>Whether a user without the root role would pass <see cref="CheckRange"/>.</summary>
     internal bool MayRead(string user, KeyRange range) => View is var view && view.Users.ContainsKey(user)
@@ -133,7 +135,7 @@ internal sealed partial class AuthStore
     /// <summary>Like <see cref="CheckRange"/>, for a transaction whose operations are all ranges.</summary>
     public void CheckReadOnlyTxn(AuthInfo? caller, TxnRequest request)
     {
-        if (!IsEnabled)
+        if (!View.AppliesTo(caller))
         {
             return;
         }
@@ -192,7 +194,7 @@ internal sealed partial class AuthStore
             CheckGrantedRead(caller, request.Key, ByteString.Empty);
         }
 
-        if (request.Lease != 0 && IsRestricted(caller?.Username))
+        if (request.Lease != 0 && IsRestricted(caller))
         {
             CheckKeys(caller, keysOfLease(request.Lease), writes: true);
         }
@@ -200,11 +202,6 @@ internal sealed partial class AuthStore
 
     public void CheckDelete(AuthInfo? caller, DeleteRangeRequest request)
     {
-        if (!IsEnabled)
-        {
-            return;
-        }
-
         CheckWrite(caller, request.Key, request.RangeEnd);
         if (request.PrevKv)
         {
@@ -219,7 +216,7 @@ internal sealed partial class AuthStore
     /// <param name="keysOfLease">Returns the keys that are attached to a lease.</param>
     public void CheckTxn(AuthInfo? caller, TxnRequest request, Func<long, IReadOnlyList<byte[]>> keysOfLease)
     {
-        if (!IsEnabled)
+        if (!View.AppliesTo(caller))
         {
             return;
         }
@@ -255,7 +252,7 @@ internal sealed partial class AuthStore
     /// </summary>
     public void CheckKeys(AuthInfo? caller, IEnumerable<byte[]> keys, bool writes)
     {
-        if (!IsRestricted(caller?.Username))
+        if (!IsRestricted(caller))
         {
             return;
         }
@@ -294,7 +291,7 @@ internal sealed partial class AuthStore
 
     private void CheckApplied(InternalRaftRequest request, AuthInfo? caller, Func<long, IReadOnlyList<byte[]>> keysOfLease)
     {
-        if (!IsEnabled)
+        if (!View.AppliesTo(caller))
         {
             return;
         }
@@ -317,11 +314,11 @@ internal sealed partial class AuthStore
         }
         else if (request.LeaseRevoke is { } revoke)
         {
-            CheckKeys(caller, IsRestricted(caller?.Username) ? keysOfLease(revoke.ID) : [], writes: true);
+            CheckKeys(caller, IsRestricted(caller) ? keysOfLease(revoke.ID) : [], writes: true);
         }
         else if (request.AuthUserGet is { } user)
         {
-            if (user.Name != caller?.Username)
+            if (AuthInfo.IsNameless(caller) || user.Name != caller.Username)
             {
                 CheckRootRole(caller);
             }
@@ -368,12 +365,12 @@ internal sealed partial class AuthStore
     private UserPermissions? PermissionsOf(AuthInfo? caller)
     {
         AuthView view = View;
-        if (!view.IsEnabled)
+        if (!view.AppliesTo(caller))
         {
             return null;
         }
 
-        if (caller is null || caller.Revision == 0)
+        if (AuthInfo.IsNameless(caller) || caller.Revision == 0)
         {
             throw EtcdErrors.UserNameEmpty;
         }

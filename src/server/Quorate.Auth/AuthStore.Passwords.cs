@@ -122,7 +122,8 @@ internal sealed partial class AuthStore
     /// permission since it was identified.
     /// </summary>
     internal AuthInfo? Renew(AuthInfo? caller) =>
-        caller is not null && View is var view && view.Upholds(caller) ? view.Identify(caller.Username) : null;
+        caller is not null && View is var view && view.Upholds(caller)
+            ? caller with { Revision = view.Revision, Basis = view } : null;
 
     /// <summary>Returns the name of a token's user; null if the token is not valid, or auth is off.</summary>
     public string? UserOfToken(string token) => IsEnabled ? _tokens.Resolve(token, Revision)?.User : null;

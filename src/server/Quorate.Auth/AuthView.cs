@@ -23,6 +23,20 @@ internal sealed record AuthView(
     /// </summary>
     internal ulong DisabledAt { get; init; }
 
+    /// <summary>
+    /// Whether the caller's permissions must be checked; every check asks this instead of <see cref="IsEnabled"/>. While auth is
+    /// off, it throws for an external caller, because each holder of a company's certificate would otherwise be root.
+    /// </summary>
+    internal bool AppliesTo(AuthInfo? caller)
+    {
+        if (!IsEnabled && caller is { IsExternal: true })
+        {
+            throw ExternalCallerRefusal.Error;
+        }
+
+        return IsEnabled;
+    }
+
     public bool HasRootRole(string user) => Users.TryGetValue(user, out User? found) && found.Roles.Contains(Root);
 
     /// <summary>Returns the first of the given roles that a user has; null for none.</summary>
@@ -45,7 +59,7 @@ internal sealed record AuthView(
     /// <summary>
     /// Whether a caller may see all users, roles, limits and calls, and the names of all keys. It says nothing about values.
     /// </summary>
-    internal bool MayObserve(AuthInfo? caller) => !IsEnabled || (caller is not null
+    internal bool MayObserve(AuthInfo? caller) => !AppliesTo(caller) || (caller is not null
         && FindRole(caller.Username, Root, ReservedRoles.Observer, ReservedRoles.Backup) is not null);
 
     /// <summary>Returns the role for which a user counts as an administrator; null for none. An observer is none.</summary>

@@ -154,7 +154,7 @@ internal sealed class ProposalAdmissionCheck(MemberContext local, ReplicatedStat
     /// user.
     /// </summary>
     private bool DependsOnLeasedKeys(InternalRaftRequest request) =>
-        stores.Auth.IsRestricted(request.Header?.Username)
+        stores.Auth.View is { IsEnabled: true } view && !view.HasRootRole(request.Header?.Username ?? "")
         && Any(request.Txn, operation => operation.RequestPut is { Lease: not 0 });
 
     private Exception? Refusal(InternalRaftRequest request)

@@ -28,11 +28,16 @@ public sealed class ExternalCallerTests : IAsyncDisposable
         ExternalIssuer.Files files = _member.Company.Issue("ann", "CN=ann");
         GrpcChannel ann = _member.Connect(files);
 
-        await AssertFailsAsync(GetAsync(ann, "ann"), Remedy);
-        await AssertFailsAsync(PutAsync(ann, "ann"), Remedy);
-        await AssertFailsAsync(new Protocol.Auth.AuthClient(ann).RoleAddAsync(new() { Name = "a" }).ResponseAsync, Remedy);
-        await AssertFailsAsync(new Watch.WatchClient(ann).Watch().ResponseStream.MoveNext(), Remedy);
-        await AssertFailsAsync(new Maintenance.MaintenanceClient(ann).Snapshot(new()).ResponseStream.MoveNext(), Remedy);
+        Marshaller<byte[]> raw = Marshallers.Create<byte[]>(bytes => bytes, bytes => bytes);
+        foreach (string[] name in RpcMethod.All.Values.Where(method => method.Right != RpcRight.Anyone)
+            .Select(method => method.FullName.Split('/')))
+        {
+            var method = new Method<byte[], byte[]>(MethodType.ServerStreaming, name[1], name[2], raw, raw);
+            using AsyncServerStreamingCall<byte[]> call =
+                ann.CreateCallInvoker().AsyncServerStreamingCall(method, null, new(), []);
+            await AssertFailsAsync(call.ResponseStream.MoveNext(), Remedy);
+        }
+
         foreach (string path in (string[])["/v3/kv/range", "/v3/lease/leases", "/quorate/console/sizes", "/quorate/load"])
         {
             Assert.Matches($"^403 .*{Remedy}", await _member.PostAsync(files, path, ReadAnn));

@@ -15,9 +15,12 @@ internal sealed class CallerIdentity(Member member, ApiOptions options, CallRead
 
     internal ExternalCallerGuard ExternalCallers { get; } = new(member.Auth, options);
 
+    /// <summary>Whether a call must be identified and checked. Handlers ask this, and not whether auth is on.</summary>
+    public bool MustCheck(ServerCallContext call) => member.Auth.IsEnabled || ExternalCallers.Concerns(call);
+
     /// <summary>
-    /// Returns the authenticated caller (spec 03 §6.6); null while auth is off, or if the call has neither a token nor a
-    /// certificate that names a user. Throws if its token or certificate is refused.
+    /// Returns the authenticated caller (spec 03 §6.6). It is nameless (<see cref="AuthInfo.IsNameless"/>) while auth is off, or
+    /// if the call has neither a token nor a certificate that names a user. Throws if its token or certificate is refused.
     /// </summary>
     public async ValueTask<AuthInfo?> IdentifyAsync(ServerCallContext call)
     {
@@ -29,9 +32,9 @@ internal sealed class CallerIdentity(Member member, ApiOptions options, CallRead
             await member.ReadBarrierAsync(call.CancellationToken).ConfigureAwait(false);
         }
 
-        if (!member.Auth.IsEnabled)
+        AuthInfo? nameless = ExternalCallers.Mark(null, call);
+        if (!member.Auth.View.AppliesTo(nameless))
         {
-            ExternalCallers.ThrowIfConcerned(call);
             return null;
         }
 
@@ -45,12 +48,12 @@ internal sealed class CallerIdentity(Member member, ApiOptions options, CallRead
                 client.Caller = client.Caller.As(user.Username);
             }
 
-            return user;
+            return ExternalCallers.Mark(user, call);
         }
 
         if (Certificates.ClaimOf(call) is not { } claim)
         {
-            return null;
+            return nameless;
         }
 
         // The user may just have been added through another member, so catch up before refusing the certificate. Where
@@ -58,11 +61,8 @@ internal sealed class CallerIdentity(Member member, ApiOptions options, CallRead
         if (Certificates.NeedsKnownUser(claim) && Certificates.LacksUser(claim))
         {
             await reads.BarrierAsync(call.CancellationToken).ConfigureAwait(false);
-
-            // Authentication may have been disabled meanwhile, and the checks that follow would then pass a nameless caller.
-            ExternalCallers.ThrowIfRefused(call);
         }
 
-        return Certificates.Resolve(call, claim);
+        return ExternalCallers.Mark(Certificates.Resolve(call, claim), call);
     }
 }

@@ -1,6 +1,7 @@
 using System.Net;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http;
+using Quorate.Auth;
 using Quorate.Diagnostics.Logging;
 using Quorate.Http.Callers;
 using Quorate.Http.Tls;
@@ -59,7 +60,7 @@ internal sealed class CertificateRefusalAdvice(Member member, CertificateLogin l
     public void LogIfDenied(ServerCallContext call, object? request, string error)
     {
         bool isDenial = EtcdErrors.KindOf(error) is EtcdErrorKind.PermissionDenied or EtcdErrorKind.UserNameEmpty
-            || error == ExternalCallerGuard.RefusalText;
+            || error == ExternalCallerRefusal.Text;
         if (!isDenial || CallMetadata.TokenOf(call) is not null
             || CallMetadata.VerifiedCallerOf(call) is not { ClientCertificate: { } certificate, Standing: var standing })
         {

@@ -40,7 +40,7 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
 
         if (IsRefusedAsExternal(call))
         {
-            throw ExternalCallerGuard.Refusal;
+            throw ExternalCallerRefusal.Error;
         }
     }
 
@@ -84,10 +84,10 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
                 await CheckCallerAsync(call).ConfigureAwait(false);
             }
 
-            // A read checks permissions in its handler, which passes everybody if authentication was disabled meanwhile.
+            // Some handlers filter a report by the user's name, and show everything if authentication was disabled meanwhile.
             if (_method.Effect == RpcEffect.Read && IsRefusedAsExternal(call))
             {
-                throw ExternalCallerGuard.Refusal;
+                throw ExternalCallerRefusal.Error;
             }
 
             return handler.ResponseOf(handling);
@@ -144,7 +144,7 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
     }
 
     private bool IsRefusedAsExternal(ServerCallContext call) =>
-        _method.Right != RpcRight.Anyone && services.Identity.ExternalCallers.Refuses(call);
+        _method.Right != RpcRight.Anyone && !_member.Auth.IsEnabled && services.Identity.ExternalCallers.Concerns(call);
 
     /// <summary>Authentication may just have been enabled through another member.</summary>
     private async Task CatchUpAndCheckAsync(ServerCallContext call)
@@ -179,15 +179,11 @@ internal sealed class CheckedCallRunner(string fullName, ServiceContext services
         }
 
         await CheckCallerAsync(call).ConfigureAwait(false);
-        if (IsRefusedAsExternal(call))
-        {
-            throw ExternalCallerGuard.Refusal;
-        }
     }
 
     private async ValueTask CheckCallerAsync(ServerCallContext call)
     {
-        if (_method.Right is RpcRight.Anyone or RpcRight.PerRequest || !_member.Auth.IsEnabled)
+        if (_method.Right is RpcRight.Anyone or RpcRight.PerRequest || !services.Identity.MustCheck(call))
         {
             return;
         }

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Auth;
 using Quorate.Http.Callers;
 using Quorate.Http.Http2;
 using Quorate.Http.Rpc;
@@ -71,7 +72,7 @@ internal sealed class LongLivedCallCanceller : IDisposable
     public EtcdException? Explain(Exception? error) => error switch
     {
         EtcdException { Code: not StatusCode.Cancelled } => null,
-        _ when _authDisabled.IsCancellationRequested => ExternalCallerGuard.Refusal,
+        _ when _authDisabled.IsCancellationRequested => ExternalCallerRefusal.Error,
         _ when _diverged.IsCancellationRequested => _services.Member.Divergence.Error,
         _ when _diskFull.IsCancellationRequested => DiskFullRetry.StreamError,
         _ when _leader.Lost.IsCancellationRequested => EtcdErrors.NoLeader,

@@ -48,7 +48,7 @@ internal sealed class ConsoleEndpoints
 
         if (!_services.Member.Auth.IsEnabled && VerifiedCaller.Of(context.Features) is { Standing.IsOnlyExternal: true })
         {
-            await HttpEndpoints.TextAsync(context, StatusCodes.Status403Forbidden, $"{ExternalCallerGuard.RefusalText}\n")
+            await HttpEndpoints.TextAsync(context, StatusCodes.Status403Forbidden, $"{ExternalCallerRefusal.Text}\n")
                 .ConfigureAwait(false);
             return true;
         }

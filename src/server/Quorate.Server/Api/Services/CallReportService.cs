@@ -65,7 +65,7 @@ internal sealed class CallReportService(ServiceContext services) : Protocol.Obse
     public override async Task<LockListResponse> LockList(LockListRequest request, ServerCallContext context)
     {
         // The keys of an election have values, so an observer too gets only those that it may read.
-        string? user = (await services.Identity.IdentifyAsync(context).ConfigureAwait(false))?.Username;
+        AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
         if (context is ClientCall call)
         {
             long bytes = LockAndElectionFinder.MaxResponseBytes
@@ -76,7 +76,7 @@ internal sealed class CallReportService(ServiceContext services) : Protocol.Obse
 
         Job job = services.AccountOf(context).StartJob();
         await job.TurnAsync();
-        string? reader = services.Member.Auth.IsRestricted(user) ? user ?? throw EtcdErrors.UserNameEmpty : null;
+        string? reader = services.Member.Auth.IsRestricted(caller) ? caller?.Username ?? throw EtcdErrors.UserNameEmpty : null;
         var scan = new LockAndElectionFinder(services.Member, (key, end) => MayRead(reader, key, end),
             await ReaderAsync(context).ConfigureAwait(false), job, context.CancellationToken);
         LockListResponse response = await scan.RunAsync().ConfigureAwait(false);
@@ -93,8 +93,8 @@ internal sealed class CallReportService(ServiceContext services) : Protocol.Obse
     /// </summary>
     private async Task<string?> ReaderAsync(ServerCallContext context)
     {
-        AuthStore auth = services.Member.Auth;
-        AuthInfo? caller = auth.IsEnabled ? await services.Identity.IdentifyAsync(context).ConfigureAwait(false) : null;
-        return auth.View.MayObserve(caller) ? null : caller?.Username ?? throw EtcdErrors.UserNameEmpty;
+        AuthInfo? caller =
+            services.Identity.MustCheck(context) ? await services.Identity.IdentifyAsync(context).ConfigureAwait(false) : null;
+        return services.Member.Auth.View.MayObserve(caller) ? null : caller?.Username ?? throw EtcdErrors.UserNameEmpty;
     }
 }

@@ -146,7 +146,6 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         {
             AuthInfo? caller = await ReaderAsync(request.Serializable, pending).ConfigureAwait(false);
             services.Member.Auth.CheckRange(caller, request.Key, request.RangeEnd);
-            services.Identity.ExternalCallers.ThrowIfRefused(pending.Context);
             readStart = Stopwatch.GetTimestamp();
             LazyResponse response = await PlanReadAsync(caller, request, pending.Context).ConfigureAwait(false);
             Observe(request, response, readStart);
@@ -175,7 +174,9 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
 
         // While authentication is off, a serializable read ignores the token. A token that is left over, for example from before
         // a restore, could make IdentifyAsync wait for a read barrier, but a serializable read must work without a quorum.
-        return isSerializable && !services.Member.Auth.IsEnabled ? default : services.Identity.IdentifyAsync(pending.Context);
+        return isSerializable && !services.Identity.MustCheck(pending.Context)
+            ? default
+            : services.Identity.IdentifyAsync(pending.Context);
     }
 
     private async ValueTask<object> FinishFailedWriteAsync(InternalRaftRequest proposal, PendingKvRequest pending)
@@ -241,7 +242,6 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         {
             AuthInfo? caller = await ReaderAsync(RequestValidation.IsSerializable(request), pending).ConfigureAwait(false);
             services.Member.Auth.CheckReadOnlyTxn(caller, request);
-            services.Identity.ExternalCallers.ThrowIfRefused(pending.Context);
             readStart = Stopwatch.GetTimestamp();
             response = await PlanReadAsync(caller, request, pending.Context).ConfigureAwait(false);
         }
@@ -275,7 +275,8 @@ internal sealed class KvService(ServiceContext services) : KV.KVBase
         LazyResponse response = request is RangeRequest range
             ? services.Member.Keyspace.BeginRange(range)
             : services.Member.Keyspace.BeginReadTxn((TxnRequest)request);
-        if (caller is not null && caller.Revision != services.Member.Auth.Revision && services.Member.Auth.Renew(caller) is null)
+        if (!AuthInfo.IsNameless(caller) && caller.Revision != services.Member.Auth.Revision
+            && services.Member.Auth.Renew(caller) is null)
         {
             response.Dispose();
             throw EtcdErrors.AuthOldRevision;

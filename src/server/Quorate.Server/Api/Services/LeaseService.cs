@@ -105,7 +105,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
                 (context as ClientCall)?.Memory.TouchTicket();
             }
 
-            if (services.Member.Auth.IsRestricted(caller?.Username))
+            if (services.Member.Auth.IsRestricted(caller))
             {
                 services.Member.Auth.CheckKeys(caller, KeysToCheck(caller, id, writes: false), writes: false);
             }
@@ -144,7 +144,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
     /// </summary>
     private async ValueTask CheckKeysAsync(ServerCallContext context, AuthInfo? caller, long lease)
     {
-        if (!services.Member.Auth.IsRestricted(caller?.Username))
+        if (!services.Member.Auth.IsRestricted(caller))
         {
             return;
         }
@@ -183,7 +183,7 @@ internal sealed class LeaseService(ServiceContext services) : Lease.LeaseBase
             throw;
         }
 
-        if (services.Member.Auth.IsEnabled)
+        if (services.Identity.MustCheck(context))
         {
             AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
             services.Member.Auth.CheckCaller(caller);

@@ -36,7 +36,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
             throw new RpcException(new Status(StatusCode.InvalidArgument, "etcdserver: unknown alarm type"));
         }
 
-        if (request.Action != AlarmRequest.Types.AlarmAction.Get && services.Member.Auth.IsEnabled)
+        if (request.Action != AlarmRequest.Types.AlarmAction.Get && services.Identity.MustCheck(context))
         {
             // Raising an alarm stops the writes of the whole cluster, so it is left to root.
             AuthInfo? caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);

@@ -21,7 +21,7 @@ internal sealed class PeerContactService(ServiceContext services) : Contacts.Con
     {
         // Without authentication, a stale token must not make the status wait for a quorum.
         AuthInfo? caller =
-            services.Member.Auth.IsEnabled ? await services.Identity.IdentifyAsync(context).ConfigureAwait(false) : null;
+            services.Identity.MustCheck(context) ? await services.Identity.IdentifyAsync(context).ConfigureAwait(false) : null;
         ContactListResponse response = services.Member.Report;
         response.Header = services.Header(0);
         response.QuorateVersion = QuorateBuildInfo.Current.Version;

@@ -174,17 +174,12 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
         {
             AuthView view = services.Member.Auth.View;
             AuthInfo? caller = null;
-            if (view.IsEnabled)
+            if (services.Identity.MustCheck(context))
             {
                 caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
                 _permissions.SetCaller(stream, caller?.Username);
                 ByteString key = request.Key.IsEmpty ? ByteString.CopyFrom(0) : request.Key;
                 services.Member.Auth.CheckRange(caller, key, request.RangeEnd);
-                services.Identity.ExternalCallers.ThrowIfRefused(context);
-            }
-            else
-            {
-                services.Identity.ExternalCallers.ThrowIfConcerned(context);
             }
 
             long? created = services.Limits.CreateWatch(stream, request, caller?.Username);

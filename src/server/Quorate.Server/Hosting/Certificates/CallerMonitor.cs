@@ -1,7 +1,7 @@
+using Quorate.Auth;
 using Quorate.Diagnostics.Logging;
 using Quorate.Http.Tls;
 using Quorate.Replication.Running;
-using Quorate.Server.Api.Calls;
 
 namespace Quorate.Server.Hosting.Certificates;
 
@@ -37,7 +37,7 @@ internal sealed class CallerMonitor(Member member, TlsFiles peers, TlsFiles clie
         if (isServing && !member.Auth.IsEnabled && clients.ReadAuthorities()!.HasOnlyExternal)
         {
             concerns.Add(new Concern(ConcernKind.Other, 0, "The callers of external CAs are refused, because authentication is "
-                + $"disabled; {ExternalCallerGuard.Remedy}"));
+                + $"disabled; {ExternalCallerRefusal.Remedy}"));
         }
 
         return concerns;
