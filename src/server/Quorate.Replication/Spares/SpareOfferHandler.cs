@@ -94,60 +94,65 @@ internal sealed class SpareOfferHandler(MemberContext local, SeatChangeProposer 
 
         (SeatFinder finder, SeatDecision seat) = await FindSeatAsync(view, spare, offer.LearnerId, waited).ConfigureAwait(false);
         Announce(seat, spare, isCopying: learner is not null);
+        switch (OfferRules.Decide(offer, seat.IsFree, fitsOtherSeat: finder.Find(spare).Leaving is not null))
+        {
+            case OfferStep.Refuse:
+                return new SpareOfferResponse { Outcome = Outcome.NoPlace, Reason = seat.Reason };
+            case OfferStep.Invite:
+                return Wait("there may be a place");
+            case OfferStep.PromoteLearner:
+                await PromoteAsync(view, learner!, spare, seat, finder, IsWilling).ConfigureAwait(false);
+                break;
+            case OfferStep.RemoveLearner:
+                await changes.RemoveAsync(view, learner!, $"it is not needed: {seat.Reason}", () => true).ConfigureAwait(false);
+                break;
+            case OfferStep.AddLearner:
+                if ((FindBetter(finder, spare, seat, waited)
+                    ?? await ClearWayAsync(view, spare, seat, finder, waited).ConfigureAwait(false)) is { } obstacle)
+                {
+                    return Wait(obstacle);
+                }
 
-        // Without a free seat, the offer is refused, except in two cases in which the spare's learner is removed below. Either
-        // the spare withdraws, or it could take the seat of another running voter. A learner's id encodes the voter that it
-        // succeeds, so the spare must then join again with an id for that seat.
-        if (!seat.IsFree && (learner is null || !(offer.Withdraws || finder.Find(spare) is { Leaving: not null })))
-        {
-            return new SpareOfferResponse { Outcome = Outcome.NoPlace, Reason = seat.Reason };
+                await AddAsync(view, spare, seat, begun, IsWilling).ConfigureAwait(false);
+                break;
         }
 
-        if (offer.IdleVotersDigest != 0)
-        {
-            return Wait("there may be a place");
-        }
+        return new SpareOfferResponse { Outcome = Outcome.Changed, Reason = seat.Reason };
+    }
 
-        if (learner is not null && seat.IsFree)
-        {
-            await PromoteAsync(view, learner, spare, seat, finder, IsWilling).ConfigureAwait(false);
-        }
-        else if (learner is not null)
-        {
-            await changes.RemoveAsync(view, learner, $"it is not needed: {seat.Reason}", () => true).ConfigureAwait(false);
-        }
-        else if (FindBetter(finder, spare, seat, waited) is { } better)
-        {
-            return Wait(better);
-        }
-        else if (await MakeRoomAsync(view, spare, finder).ConfigureAwait(false) is { } obstacle)
+    /// <summary>Like <see cref="MakeRoomAsync"/>, but also reports the obstacle in the cluster's status.</summary>
+    private async Task<string?> ClearWayAsync(ClusterView view, Spare spare, SeatDecision seat, SeatFinder finder,
+        TimeSpan waited)
+    {
+        string? obstacle = await MakeRoomAsync(view, spare, finder).ConfigureAwait(false);
+        if (obstacle is not null)
         {
             Announce(seat with { Reason = obstacle, Remaining = null }, spare, isCopying: false);
             local.Findings.Report("vacancy", (seat.Silent ?? seat.Leaving) is not null || waited < SpareList.Lifetime ? []
                 : [new Concern(ConcernKind.JoinWaits, 0, $"Spares wait to fill a vacancy, because {obstacle}")],
                 _ => local.IsLeader && ReferenceEquals(local.Cluster, view) && local.Spares.All.Length > 0);
-            return Wait(obstacle);
         }
-        else
+
+        return obstacle;
+    }
+
+    private async Task AddAsync(ClusterView view, Spare spare, SeatDecision seat, long begun, Func<bool> isWilling)
+    {
+        ClusterMember added = members.NewMember([.. spare.PeerUrls], isLearner: true);
+        if (seat.Leaving is not null)
         {
-            ClusterMember added = members.NewMember([.. spare.PeerUrls], isLearner: true);
-            if (seat.Leaving is not null)
-            {
-                added = added with { Id = SeatHandover.IdAfter(view, seat.Leaving.Id, added.Id) };
-            }
-
-            await changes.ProposeAsync(view, ConfChangeType.AddLearnerNode, added.Id,
-                LearnerAddition.ContextOf(added, local.Options.MaxLearners), IsWilling).ConfigureAwait(false);
-            if (seat.IsForSpread)
-            {
-                _spreads = (RecentSpreads + 1, begun);
-            }
-
-            local.Changes.Record("MemberAdd", $"added {spare.Name} as a learner, because {seat.Reason}");
-            Announce(seat, spare, isCopying: true);
+            added = added with { Id = SeatHandover.IdAfter(view, seat.Leaving.Id, added.Id) };
         }
 
-        return new SpareOfferResponse { Outcome = Outcome.Changed, Reason = seat.Reason };
+        await changes.ProposeAsync(view, ConfChangeType.AddLearnerNode, added.Id,
+            LearnerAddition.ContextOf(added, local.Options.MaxLearners), isWilling).ConfigureAwait(false);
+        if (seat.IsForSpread)
+        {
+            _spreads = (RecentSpreads + 1, begun);
+        }
+
+        local.Changes.Record("MemberAdd", $"added {spare.Name} as a learner, because {seat.Reason}");
+        Announce(seat, spare, isCopying: true);
     }
 
     /// <summary>
