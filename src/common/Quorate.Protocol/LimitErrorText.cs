@@ -10,13 +10,8 @@ internal static class LimitErrorText
 {
     public const string Start = "etcdserver: limit exceeded";
 
-    /// <summary>The end of the error for a write rate. Release 0.11.0 names no time, and knows the error by this.</summary>
-    public const string WriteRateUnit = "writes per second";
-
     private const string WaitStart = $"{Start}: try again in ";
     private const string WaitEnd = "s; ";
-
-    private static readonly TimeSpan s_unnamedWait = TimeSpan.FromMilliseconds(500);
 
     /// <param name="limit">Names the limit, as in <c>user "a" is limited to 10 leases</c>.</param>
     /// <param name="wait">Null if waiting does not help.</param>
@@ -34,9 +29,6 @@ internal static class LimitErrorText
             return TimeSpan.FromMilliseconds((long)(Math.Min(seconds, int.MaxValue) * 1000));
         }
 
-        bool isOfWriteRate = text.StartsWith(Start, StringComparison.Ordinal)
-            && text.EndsWith(WriteRateUnit, StringComparison.Ordinal)
-            && !text.EndsWith($" 0 {WriteRateUnit}", StringComparison.Ordinal);
-        return isOfWriteRate ? s_unnamedWait : null;
+        return null;
     }
 }

@@ -6,8 +6,7 @@ namespace Quorate.Auth;
 
 /// <summary>
 /// Finds the permissions with an empty key, which etcd stored before 3.4.25 and 3.5.8. People meant "from the first key", but in
-/// etcd an empty bound sorts last, so such a permission allows nothing (spec 03 §6.6). Quorate up to 0.11.0 took it as it was
-/// meant, and so applies the writes of its users differently.
+/// etcd an empty bound sorts last, so such a permission allows nothing (spec 03 §6.6).
 /// </summary>
 internal static class EmptyKeyGrants
 {
@@ -30,8 +29,7 @@ internal static class EmptyKeyGrants
     {
         string named = string.Join(", ", roles.Take(MaxNamed).Select(role => $"role \"{role}\""));
         string others = roles.Count > MaxNamed ? $" and {roles.Count - MaxNamed} more" : "";
-        return $"A permission with an empty key is stored in {named}{others}. It allows nothing, as in etcd, but members of "
-            + "Quorate up to 0.11.0 honour it, so their data can diverge. Delete its line from the output of `etcdctl auth "
-            + "export`, or give it the keys that it should allow, and run `etcdctl auth import`";
+        return $"A permission with an empty key is stored in {named}{others}. It allows nothing, as in etcd. Delete its line "
+            + "from the output of `etcdctl auth export`, or give it the keys that it should allow, and run `etcdctl auth import`";
     }
 }

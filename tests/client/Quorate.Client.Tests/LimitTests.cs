@@ -114,7 +114,6 @@ public sealed class LimitTests : MemberTests
 
     [Theory]
     [InlineData("try again in 1.25s; user \"a\" is limited to 1 read bytes per second", 1250)]
-    [InlineData("user \"a\" is limited to 10 writes per second", 500)]
     [InlineData("user \"a\" is limited to 0 writes per second", null)]
     [InlineData("try again in soons; user \"a\" is limited to 1 read bytes per second", null)]
     [InlineData("prefix \"try again in 1s; \" is limited to 1 keys", null)]

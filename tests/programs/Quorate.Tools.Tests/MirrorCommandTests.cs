@@ -41,12 +41,10 @@ public sealed class MirrorCommandTests
         Assert.Equal(Enumerable.Range(100, 100).Select(number => $"{number}"), keys.Batches.SelectMany(batch => batch));
     }
 
-    /// <summary>The second text is that of a member of 0.11.0.</summary>
-    [Theory]
-    [InlineData("try again in 0.001s; user \"a\" is limited to 200 writes per second")]
-    [InlineData("user \"a\" is limited to 200 writes per second")]
-    public async Task The_first_copy_repeats_a_transaction_unchanged_after_a_rate_limit(string refusal)
+    [Fact]
+    public async Task The_first_copy_repeats_a_transaction_unchanged_after_a_rate_limit()
     {
+        string refusal = "try again in 0.001s; user \"a\" is limited to 200 writes per second";
         var keys = new SmallTransactions { Refusals = new([refusal, refusal]) };
         await using FakeServer server = await FakeServer.StartAsync(new Source(), keys);
 

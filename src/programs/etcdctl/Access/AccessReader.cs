@@ -10,7 +10,6 @@ internal static class AccessReader
 {
     private const int MaxAttempts = 5;
     private const string LimitPrefix = "quorate-limit:";
-    private const string ReadLimitPrefix = $"{LimitPrefix}read-bytes-per-second=";
 
     /// <summary>Each user and role takes a call. Concurrent ones share a read barrier, or on Go etcd a sync of the log.</summary>
     private const int ConcurrentCalls = 100;
@@ -61,13 +60,6 @@ internal static class AccessReader
         {
             state.Limits = (await client.ListLimitsAsync().ConfigureAwait(false))
                 .ToDictionary(limit => new LimitName(limit.Kind, limit.Subject.Wire), limit => limit.Max);
-            if (names.Any(role => role.StartsWith(ReadLimitPrefix, StringComparison.Ordinal))
-                && !state.Limits.Keys.Any(limit => limit.Kind == LimitKind.ReadBytesPerSecond))
-            {
-                throw new CommandException(ExitCodes.Error, "this cluster has limits of reads, which a member of 0.11.0 cannot "
-                    + "show or change. Name only newer members in --endpoints. If none is left, delete the roles that begin with "
-                    + ReadLimitPrefix);
-            }
         }
         catch (EtcdException error) when (error.Code == StatusCode.Unimplemented)
         {

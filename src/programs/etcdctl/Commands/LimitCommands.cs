@@ -114,7 +114,8 @@ internal static class LimitCommands
 
     private static async Task<int> ShowAsync(CtlContext context, List<Limit> wanted)
     {
-        LimitReport report = await CallAsync(context, client => ReadAsync(client, wanted)).ConfigureAwait(false);
+        LimitReport report = await CallAsync(context,
+            client => LimitReport.ReadAsync(client, new() { Limits = { wanted } }, default)).ConfigureAwait(false);
         LimitOutput.Print(context.Printer, report.Merged);
         foreach (string note in report.Notes)
         {
@@ -124,33 +125,10 @@ internal static class LimitCommands
         return ExitCodes.Success;
     }
 
-    /// <param name="wanted">Empty for all limits.</param>
-    private static async Task<LimitReport> ReadAsync(EtcdClient client, List<Limit> wanted)
-    {
-        if (!wanted.Exists(IsOfReads))
-        {
-            return await LimitReport.ReadAsync(client, new() { Limits = { wanted } }, default).ConfigureAwait(false);
-        }
-
-        LimitReport all = await LimitReport.ReadAsync(client, new(), default).ConfigureAwait(false);
-        IEnumerable<Limit> found =
-            all.Merged.Limits.Where(limit => wanted.Exists(each => each.Kind == limit.Kind && each.Subject == limit.Subject));
-        return all with { Merged = new() { Header = all.Merged.Header, Limits = { found } } };
-    }
-
-    /// <summary>A member of 0.11.0 refuses any request that names such a limit, so only those that have to do name it.</summary>
-    private static bool IsOfReads(Limit limit) => limit.Kind == Kind.ReadBytesPerSecond;
-
     private static async Task<int> DeleteAsync(CtlContext context)
     {
         List<Limit> possible = LimitsOfSubject(context, hasMoreArguments: true);
         List<Limit> named = [.. context.Arguments.Skip(2).Distinct().Select(name => Find(context, possible, name))];
-        if (named.Count == 0 && possible.Find(IsOfReads) is { } reads
-            && (await CallAsync(context, client => ReadAsync(client, [reads])).ConfigureAwait(false)).Merged.Limits.Count == 0)
-        {
-            possible.Remove(reads);
-        }
-
         var request = new LimitRequest { Limits = { named.Count > 0 ? named : possible } };
         LimitResponse response = await ChangeAsync(context, (limits, options) => limits.LimitDeleteAsync(request, options))
             .ConfigureAwait(false);

@@ -5,7 +5,7 @@ namespace Quorate.Server.Api.Tenants;
 /// <summary>Limits the puts and lease grants of a user on this member.</summary>
 internal sealed class WriteRateLimit(StoredLimit role, TimeProvider time) : RateLimit(role, time)
 {
-    protected override string Rule => $"is limited to {Role.Max} {LimitErrorText.WriteRateUnit}";
+    protected override string Rule => $"is limited to {Role.Max} writes per second";
 
     protected override long CostOfLease => 1;
 
