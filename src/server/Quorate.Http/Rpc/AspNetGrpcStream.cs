@@ -8,7 +8,7 @@ using Quorate.Http.Http2;
 
 namespace Quorate.Http.Rpc;
 
-/// <summary>A gRPC call that arrived through ASP.NET. This happens if a program hosts a member in its own web server.</summary>
+/// <summary>A gRPC call in an ASP.NET context, such as those that the console's backend makes to its own member.</summary>
 internal sealed class AspNetGrpcStream : GrpcStreamBase
 {
     private const int PieceSize = 16 * 1024;

@@ -59,6 +59,8 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
 
     public PeerSilenceTimer Silence => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;
 
+    public PeerVersions Versions => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;
+
     public SpareList Spares => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;
 
     public AutomaticChangeLog Changes => field ?? Interlocked.CompareExchange(ref field, new(this), null) ?? field;
@@ -111,12 +113,6 @@ internal sealed class MemberContext(ulong id, MemberOptions options, ClusterStor
     public Task Ready => _ready.Task;
 
     public bool IsReady => _ready.Task.IsCompletedSuccessfully;
-
-    /// <summary>
-    /// Whether any peer has reported, since this member started, that it runs etcd 3.4 or earlier. In a new cluster, a member
-    /// asks its peers before it serves clients, so this is known before the cluster version is decided.
-    /// </summary>
-    public bool HasSeenPeerOf34 { get; set; }
 
     /// <summary>
     /// The options for tasks that a loop completes. Their continuations run asynchronously, so that they cannot block the loop.

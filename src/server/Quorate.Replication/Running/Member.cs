@@ -17,7 +17,6 @@ using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 using Quorate.Replication.Queues;
 using Quorate.Replication.Requests;
-using Quorate.Replication.Upkeep.Versions;
 using Quorate.Storage.Bolt;
 
 namespace Quorate.Replication.Running;
@@ -120,13 +119,7 @@ internal sealed class Member : IPeerHandler, IAsyncDisposable
     /// </summary>
     public bool IsReady => _local.IsReady;
 
-    /// <summary>
-    /// Whether some members may run etcd 3.4. Before the cluster version is decided, the versions that peers report answer that.
-    /// </summary>
-    public bool KnowsMembersOf34 => Cluster.IsAtLeast(4) ? Cluster.HasMembersOf34 : _local.HasSeenPeerOf34;
-
-    /// <inheritdoc cref="PeerVersions.MayEndDowngradeAsync"/>
-    public Task<bool> MayEndDowngradeAsync() => new PeerVersions(_local).MayEndDowngradeAsync();
+    public PeerVersions PeerVersions => _local.Versions;
 
     /// <summary>
     /// Completes when the member may serve clients, which is not before it has published its name and client URLs.

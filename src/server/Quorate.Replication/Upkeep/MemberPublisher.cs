@@ -3,7 +3,6 @@ using Quorate.Protocol.Membership;
 using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Requests;
-using Quorate.Replication.Upkeep.Versions;
 
 namespace Quorate.Replication.Upkeep;
 
@@ -15,7 +14,6 @@ internal sealed class MemberPublisher(MemberContext local, Proposer proposer)
 {
     private readonly MemberOptions _options = local.Options;
     private readonly MemberLogger _log = local.Log;
-    private readonly PeerVersions _versions = new(local);
     private Task _attempt = Task.CompletedTask;
 
     /// <summary>Starts an attempt, unless the member is published or an attempt is running. Called on the member loop.</summary>
@@ -33,7 +31,7 @@ internal sealed class MemberPublisher(MemberContext local, Proposer proposer)
     {
         try
         {
-            if (await _versions.NeedsV2RequestsAsync().ConfigureAwait(false))
+            if (await local.Versions.NeedsV2RequestsAsync().ConfigureAwait(false))
             {
                 ulong id = proposer.NextRequestId();
                 byte[] entry = EntryPayload.EncodeV2Attributes(id, local.Id, _options.Name, _options.ClientUrls);

@@ -67,9 +67,7 @@ internal sealed class EtcdApi
         services.Configure<KestrelServerOptions>(kestrel => kestrel.RequestHeaderEncodingSelector = LenientHeaderEncodings.Of!);
 
     /// <summary>Handles all requests of a listener that no earlier middleware has handled.</summary>
-    /// <param name="mayAnswerDirectly">Whether gRPC calls may bypass the application's other middleware.</param>
-    public void Map(IApplicationBuilder application, ListenerContent content = ListenerContent.GrpcAndHttp,
-        bool mayAnswerDirectly = true)
+    public void Map(IApplicationBuilder application, ListenerContent content = ListenerContent.GrpcAndHttp)
     {
         Task HandleAsync(HttpContext context) => content switch
         {
@@ -83,7 +81,7 @@ internal sealed class EtcdApi
         if (content != ListenerContent.Http)
         {
             _http2 = new Http2Server(application.Build(),
-                head => mayAnswerDirectly && GrpcCallHeaders.IsGrpc(head.Find("content-type")) ? _dispatcher.Find(head) : null,
+                head => GrpcCallHeaders.IsGrpc(head.Find("content-type")) ? _dispatcher.Find(head) : null,
                 _context.Options.Http2, _context.AccountFinder)
             {
                 StreamSize = 7 * 1024,

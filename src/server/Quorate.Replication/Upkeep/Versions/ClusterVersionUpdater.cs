@@ -14,7 +14,6 @@ internal sealed class ClusterVersionUpdater(MemberContext local, Proposer propos
 {
     private readonly MemberOptions _options = local.Options;
     private readonly MemberLogger _log = local.Log;
-    private readonly PeerVersions _versions = new(local);
     private Task _check = Task.CompletedTask;
 
     /// <summary>Starts a check if this member is the leader and none is running. Called on the member loop.</summary>
@@ -30,7 +29,7 @@ internal sealed class ClusterVersionUpdater(MemberContext local, Proposer propos
     private async Task CheckAsync()
     {
         ClusterView view = local.Cluster;
-        PeerVersion?[] answers = await _versions.GetAllAsync(view).ConfigureAwait(false);
+        PeerVersion?[] answers = await local.Versions.GetAllAsync(view).ConfigureAwait(false);
         Version?[] servers = [.. answers.Select(answer => answer is null ? null : EtcdVersion.ParseMinor(answer.Server)),
             _options.CompatVersion];
         if (local.IsLearner || !view.Members.ContainsKey(local.Id))
@@ -40,7 +39,7 @@ internal sealed class ClusterVersionUpdater(MemberContext local, Proposer propos
 
         if (view.DowngradeTarget is { } target && target == view.Version)
         {
-            if (servers.All(server => server == target) && await _versions.MayEndDowngradeAsync().ConfigureAwait(false))
+            if (servers.All(server => server == target) && await local.Versions.MayEndDowngradeAsync().ConfigureAwait(false))
             {
                 var end = new DowngradeInfoSetRequest { Enabled = false };
                 await proposer.TryProposeAsync(new InternalRaftRequest { DowngradeInfoSet = end }).ConfigureAwait(false);
@@ -58,7 +57,7 @@ internal sealed class ClusterVersionUpdater(MemberContext local, Proposer propos
 
     private async Task SetVersionAsync(Version? before, Version next)
     {
-        bool needsV2Requests = await _versions.NeedsV2RequestsAsync().ConfigureAwait(false);
+        bool needsV2Requests = await local.Versions.NeedsV2RequestsAsync().ConfigureAwait(false);
         string api = needsV2Requests ? "v2" : "v3";
         if (before is null)
         {

@@ -31,7 +31,7 @@ internal sealed class PatchReleaseCheck(MemberContext local)
 
         (_checked, _last) = (view, _time.GetTimestamp());
         ClusterMember[] others = [.. view.Sorted.Where(each => each.Id != local.Id && each.IsStarted)];
-        PeerVersion?[] versions = await Task.WhenAll(others.Select(new PeerVersions(local).AskAsync)).ConfigureAwait(false);
+        PeerVersion?[] versions = await Task.WhenAll(others.Select(local.Versions.AskAsync)).ConfigureAwait(false);
         for (int index = 0; index < others.Length; index++)
         {
             if (versions[index] is { } version)

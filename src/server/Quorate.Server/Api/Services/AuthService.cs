@@ -30,7 +30,7 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
     public override Task<AuthStatusResponse> AuthStatus(AuthStatusRequest request, ServerCallContext context)
     {
         // A member of 3.4 does not know this entry, and crashes when it applies it.
-        if (services.Member.KnowsMembersOf34)
+        if (services.Member.PeerVersions.KnowsMembersOf34)
         {
             throw new EtcdException(StatusCode.Unimplemented, "unknown method AuthStatus for service etcdserverpb.Auth");
         }
@@ -179,7 +179,7 @@ internal sealed class AuthService(ServiceContext services) : Protocol.Auth.AuthB
     /// only a hash they would store an empty password (spec 03 §6).
     /// </summary>
     private bool LogsHashes => services.Member.Options.CompatVersion >= new Version(3, 5)
-        && !services.Member.KnowsMembersOf34;
+        && !services.Member.PeerVersions.KnowsMembersOf34;
 
     private void CheckHashCanBeLogged(string hashOfClient)
     {

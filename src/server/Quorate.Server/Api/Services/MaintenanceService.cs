@@ -247,7 +247,7 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
                 await services.Reads.BarrierAsync(context.CancellationToken).ConfigureAwait(false);
                 if (services.Member.Cluster.DowngradeTarget is not null)
                 {
-                    if (!await services.Member.MayEndDowngradeAsync().ConfigureAwait(false))
+                    if (!await services.Member.PeerVersions.MayEndDowngradeAsync().ConfigureAwait(false))
                     {
                         throw new EtcdException(StatusCode.FailedPrecondition,
                             "etcdserver: cannot cancel the downgrade while a member runs Go etcd 3.4 or does not answer; "
@@ -285,7 +285,8 @@ internal sealed class MaintenanceService(ServiceContext services, HealthService 
         Version current = services.Member.Cluster.Version!;
 
         // A member of 3.4 does not know the entry of a downgrade, and crashes when it applies it.
-        if (target != new Version(current.Major, Math.Max(current.Minor - 1, 0)) || services.Member.KnowsMembersOf34)
+        if (target != new Version(current.Major, Math.Max(current.Minor - 1, 0))
+            || services.Member.PeerVersions.KnowsMembersOf34)
         {
             throw EtcdErrors.InvalidDowngradeTargetVersion;
         }

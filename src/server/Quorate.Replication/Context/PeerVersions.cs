@@ -1,14 +1,20 @@
-using Quorate.Replication.Context;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 
-namespace Quorate.Replication.Upkeep.Versions;
+namespace Quorate.Replication.Context;
 
 /// <summary>Asks the other members which version of etcd they run.</summary>
 internal sealed class PeerVersions(MemberContext local)
 {
     private readonly MemberOptions _options = local.Options;
     private readonly TimeProvider _time = local.Options.Time;
+    private bool _hasSeen34;
+
+    /// <summary>
+    /// Whether some members may run etcd 3.4. Before the cluster version is decided, the versions that peers have reported answer
+    /// that; in a new cluster, a member asks them before it serves clients.
+    /// </summary>
+    public bool KnowsMembersOf34 => local.Cluster.IsAtLeast(4) ? local.Cluster.HasMembersOf34 : _hasSeen34;
 
     /// <summary>
     /// Whether member attributes and the cluster version must be proposed as v2 requests. If that depends on a member that does
@@ -53,7 +59,7 @@ internal sealed class PeerVersions(MemberContext local)
             PeerVersion? version = await local.Transport.GetVersionAsync(peer, local.Ending).ConfigureAwait(false);
             if (Is34(version))
             {
-                local.HasSeenPeerOf34 = true;
+                _hasSeen34 = true;
             }
 
             return version;
