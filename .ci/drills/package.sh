@@ -127,7 +127,7 @@ reboot_without_quorum() {
 restore() {
   step "restore the backup onto an empty XFS"
   guest 'systemctl stop quorate; umount /var/lib/quorate; mkfs.xfs -q -f /dev/vdb; mount /var/lib/quorate'
-  manual docs/operations/restore.md "From a continuous backup" 2
+  manual docs/operations/restore.md "From the backup service"
   manual docs/operations/restore.md "2. Swap the data directories"
   manual docs/operations/restore.md "3. Start the members"
   cp "$work/saved" "$work/acknowledged"
