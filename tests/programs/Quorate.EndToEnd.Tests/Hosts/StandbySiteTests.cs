@@ -54,10 +54,12 @@ public sealed class StandbySiteTests : IAsyncLifetime
         await watch.PrintedAsync("required revision has been compacted");
         watch = _app.Start([.. GoEtcdctl, "watch", "--prefix", $"--rev={_token}", "/keys/"]);
 
-        foreach (RunningProgram old in _a.Select(member => member.Launch()).ToList())
+        // A start waits only a second for site B. If a busy machine answers later, the member starts, and ends when it calls its
+        // peers there. The members start one by one, because together they would have a quorum meanwhile.
+        foreach (RunningProgram old in _a.Select(member => member.Launch()))
         {
-            Assert.Equal(1, await old.ExitAsync());
-            Assert.Contains("there are two clusters", old.Output, StringComparison.Ordinal);
+            string reason = await old.ExitAsync() == 1 ? "there are two clusters" : "a peer was recovered by force";
+            Assert.Contains(reason, old.Output, StringComparison.Ordinal);
             Assert.DoesNotContain("ready to serve client requests", old.Output, StringComparison.Ordinal);
         }
 

@@ -307,7 +307,20 @@ public sealed class RefusedMemberTests
         Assert.True(_cluster[0].Running is { IsReady: true, Lineage.IsRebuilt: true });
     }
 
-    /// <summary>Lets the first of three members run as a recovery while the others are down, and then stops it too.</summary>
+    [Fact]
+    public void Members_that_a_recovery_has_replaced_are_refused_although_they_start_together_and_would_have_a_quorum()
+    {
+        _joining.Bootstrap(_cluster.Machines);
+        _cluster.Machines.ForEach(machine => machine.Crash());
+        _cluster[2].Adjust = options => options with { ForceNewCluster = true };
+        _joining.Join(_cluster[2]);
+
+        Task<Member>[] old = [.. _cluster.Machines[..2].Select(machine => _joining.Start(machine))];
+        _cluster.Until(() => old.All(start => start.IsCompleted));
+
+        Assert.All(old, start => Assert.StartsWith("there are two clusters", start.Exception?.InnerException?.Message));
+    }
+
     /// <summary>The old members run throughout, and learn of the recovery through their peer connections.</summary>
     [Fact]
     public void Members_that_a_recovery_has_replaced_stay_down_while_it_is_silent()
@@ -332,6 +345,7 @@ public sealed class RefusedMemberTests
         _cluster.Machines[..2].ForEach(_joining.AssertRefused);
     }
 
+    /// <summary>Lets the first of three members run as a recovery while the others are down, and then stops it too.</summary>
     private void RecoverBesideGo()
     {
         _joining.Bootstrap(_cluster.Machines);
