@@ -88,14 +88,14 @@ stage_bench() {
 }
 
 stage_simulation() {
-  check simulation $simulator --seeds 150 --first-seed 70001
-  check "failing calls" $simulator --calls --minutes 0.5 --first-seed 1
-  check "simulation of locks" $simulator --locks --seeds 200 --first-seed 1
-  check "simulation of memory" $simulator --memory --seeds 30 --first-seed 1
-  check "client simulation" $client_simulator --seeds 75 --first-seed 1
-  check "simulation of joining" $client_simulator --joining --seeds 70 --first-seed 1
-  check "simulation of moving clients" $client_simulator --moving --seeds 12 --first-seed 1
-  explore "fresh seeds" $simulator --seeds 30 --first-seed $fresh_seed
+  check simulation $simulator --seeds 60 --first-seed 70001
+  check "failing calls" $simulator --calls --minutes 0.25 --first-seed 1
+  check "simulation of locks" $simulator --locks --seeds 100 --first-seed 1
+  check "simulation of memory" $simulator --memory --seeds 15 --first-seed 1
+  check "client simulation" $client_simulator --seeds 40 --first-seed 1
+  check "simulation of joining" $client_simulator --joining --seeds 50 --first-seed 1
+  check "simulation of moving clients" $client_simulator --moving --seeds 4 --first-seed 1
+  explore "fresh seeds" $simulator --seeds 10 --first-seed $fresh_seed
 }
 
 stage_end-to-end() {
@@ -106,7 +106,7 @@ stage_end-to-end() {
 stage_interop() {
   export QUORATE_BIN=$PWD/artifacts/bin
   run_tests interop .ci/interop --no-build --filter-not-class "${alone[@]}"
-  explore "fresh random requests" timeout --verbose 300 env QUORATE_FIRST_SEED=$fresh_seed QUORATE_SEEDS=2 \
+  explore "fresh random requests" timeout --verbose 300 env QUORATE_FIRST_SEED=$fresh_seed QUORATE_SEEDS=1 \
     .ci/interop --no-build --filter-class '*DifferentialTests'
 }
 

@@ -25,10 +25,12 @@ jobs:
         check:
           - simulation
           - locks
+          - memory
           - failing-calls
           - planted-bugs
           - client
           - joining
+          - moving
           - fuzzing
           - threads
           - cluster
