@@ -26,6 +26,9 @@
     - href: operations/configuring.md
     - href: operations/restarting.md
     - href: operations/securing.md
+    - href: operations/users.md
+    - href: operations/other-programs.md
+    - href: operations/own-certificates.md
     - href: operations/authentication.md
     - href: operations/company-certificates.md
     - href: operations/limits.md
@@ -83,7 +86,12 @@
     - href: reference/memory.md
     - href: reference/deployment.md
     - href: reference/remembered-members.md
+    - href: reference/tls.md
+    - href: reference/limits.md
+    - href: reference/proxies.md
+    - href: reference/console.md
     - href: reference/compatibility.md
+    - href: reference/mixed-clusters.md
     - href: reference/diagnostics.md
     - href: reference/locks.md
     - href: reference/plans.md

@@ -22,7 +22,7 @@ public sealed partial class DocumentTests : IAsyncDisposable
 
     [Theory]
     [Interop]
-    [InlineData("securing.md", "Use your own certificates", 3)]
+    [InlineData("own-certificates.md", "Secure a member", 3)]
     public async Task The_commands_in_the_documentation_work_as_written(string page, string heading, int count)
     {
         Needs.Require(File.Exists("/usr/bin/openssl"), "openssl is not at hand");

@@ -56,7 +56,8 @@ public sealed class SecretMigrationTests
         string files = $"{cluster.Folder}/files";
         await holder.RunAsync("cluster", "issue", late.Name, "--for=member", $"--hosts={late.Host.Address}", $"--out={files}");
         await StopAndConfigureAsync(late,
-            [.. ManualShell.Block("securing.md", "Go etcd members", "flags").Split().Select(word => word.Replace("go1", files))]);
+            [.. ManualShell.Block("securing.md", "To certificate files", "flags").Split()
+                .Select(word => word.Replace("m1", files))]);
         late.Restart();
         await WriteAndReadAllAsync(cluster.Admin);
     }

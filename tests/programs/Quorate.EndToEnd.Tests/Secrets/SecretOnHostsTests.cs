@@ -157,7 +157,8 @@ public sealed class SecretOnHostsTests
             $"member add go1 --peer-urls={BedCluster.PeerUrl(host)}", "endpoint health");
         RunningProgram member = host.Start(
         [
-            GoEtcd.Newest.Etcd, "--name=go1", .. ManualShell.Block("securing.md", "Go etcd members", "flags").Split(),
+            GoEtcd.Newest.Etcd, "--name=go1",
+            .. ManualShell.Block("../reference/mixed-clusters.md", "Certificates for a Go member", "flags").Split(),
             "--listen-peer-urls=https://0.0.0.0:2380", $"--initial-advertise-peer-urls={BedCluster.PeerUrl(host)}",
             "--listen-client-urls=https://0.0.0.0:2379", $"--advertise-client-urls={BedCluster.ClientUrl(host)}",
             $"--initial-cluster={peers},go1={BedCluster.PeerUrl(host)}", "--initial-cluster-state=existing",
