@@ -2,6 +2,7 @@ using System.Text.Json;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Quorate.Client;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Extensions.Hosting;
 
@@ -38,7 +39,7 @@ internal sealed partial class RegistrationService(EtcdClient client, string name
         _registering = loop.RunAsync(async stop =>
         {
             _registration ??= await client.RegisterAsync(key, value, options.Ttl, stop).ConfigureAwait(false);
-            LogRegistered(key, address);
+            LogRegistered(key, UrlLogin.Hide(address));
         }, _stopping.Token);
         return Task.CompletedTask;
     }

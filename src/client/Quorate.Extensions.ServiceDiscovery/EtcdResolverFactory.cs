@@ -1,6 +1,7 @@
 using Grpc.Net.Client.Balancer;
 using Microsoft.Extensions.Logging;
 using Quorate.Client;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Extensions.ServiceDiscovery;
 
@@ -22,7 +23,8 @@ internal sealed class EtcdResolverFactory(EtcdClient client, string prefix, ILog
         string path = Uri.UnescapeDataString(options.Address.AbsolutePath).TrimEnd('/');
         return path is ['/', .. string service]
             ? new EtcdResolver(client, $"{prefix}{service}/", options, logger, _closing.Token)
-            : throw new ArgumentException($"{options.Address} names no service: write etcd:///NAME, with three slashes");
+            : throw new ArgumentException(
+                $"{UrlLogin.Hide($"{options.Address}")} names no service: write etcd:///NAME, with three slashes");
     }
 
     public void Dispose() => _closing.Cancel();

@@ -1,4 +1,5 @@
 using Quorate.Diagnostics.Text;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.CommandLine;
 
@@ -131,7 +132,7 @@ internal sealed class CommandTable<T>(string program, string description, IReadO
         string? other = elsewhere?.GetValueOrDefault(string.Join(' ', [.. path, typed]));
         string hint = other is null ? Suggestions(path, typed) : $": use `{other}`";
         return new CommandException(ExitCodes.Error,
-            $"unknown command {GoText.Quote(typed)} for \"{known}\"{hint}\nRun '{known} --help' for usage.");
+            $"unknown command {GoText.Quote(UrlLogin.Hide(typed))} for \"{known}\"{hint}\nRun '{known} --help' for usage.");
     }
 
     /// <summary>Suggests commands with similar names.</summary>

@@ -24,12 +24,11 @@ internal static class EndpointList
             list = inner;
         }
 
-        // A password may contain separators, so any part of a list with an "@" may be secret.
         string[] endpoints = [.. list.Split(s_separators, StringSplitOptions.RemoveEmptyEntries)
             .Select(each => each.Trim(s_quotes)).Where(each => each.Length > 0)];
-        if (endpoints.Any(each => each.Contains('@', StringComparison.Ordinal) && !IsSocket(each)))
+        if (endpoints.Any(UrlLogin.MayBeIn))
         {
-            throw CommandException.BadArguments("an endpoint must not contain \"@\"; give a user and a password in their flags");
+            throw CommandException.BadArguments(UrlLogin.Refusal);
         }
 
         if (Placeholder(list) is { } placeholder)
@@ -40,9 +39,6 @@ internal static class EndpointList
 
         return [.. endpoints.Select(Complete)];
     }
-
-    private static bool IsSocket(string text) =>
-        ClientEndpoint.GetValidationError(text) is null && ClientEndpoint.Parse(text).IsUnix;
 
     /// <summary>Returns a placeholder that a template or a shell has failed to replace; null if there is none.</summary>
     private static string? Placeholder(string text)

@@ -1,4 +1,5 @@
 using Quorate.Protocol.GoSyntax;
+using Quorate.Protocol.Transport;
 using Kind = Quorate.CommandLine.FlagSet.Kind;
 
 namespace Quorate.CommandLine;
@@ -11,6 +12,10 @@ internal static class Flag
 
     public static Flag<string> Text(string name, string initial, string help, char shortName = '\0') =>
         new(new(name, Kind.Text, initial, help, shortName), flags => flags.Text(name));
+
+    /// <summary>Declares a flag for URLs or addresses. It refuses a login, which errors and logs would show.</summary>
+    public static Flag<string> Address(string name, string initial, string help) =>
+        Text(name, initial, help).Where(text => !UrlLogin.MayBeIn(text), $"is not valid: {UrlLogin.Refusal}");
 
     /// <summary>Declares a flag whose value must be one of the given words, which shells offer as completions.</summary>
     public static Flag<string> Choice(string name, string initial, IReadOnlyList<string> words, string help) =>

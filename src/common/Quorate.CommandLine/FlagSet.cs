@@ -1,4 +1,5 @@
 using Quorate.Protocol.GoSyntax;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.CommandLine;
 
@@ -213,7 +214,8 @@ internal sealed class FlagSet
     {
         if (GetValidationError(flag, value) is { } error)
         {
-            throw new CommandException(ExitCodes.Error, $"invalid argument {GoText.Quote(value)} for \"{shown}\" flag: {error}");
+            throw new CommandException(ExitCodes.Error,
+                $"invalid argument {GoText.Quote(UrlLogin.Hide(value))} for \"{shown}\" flag: {UrlLogin.Conceal(value, error)}");
         }
 
         _parsed.Add(flag.Name);

@@ -6,12 +6,12 @@ internal static class RestoreFlags
     public static readonly Flag<string> WalDir = Flag.Text("wal-dir", "",
         "Directory for the write-ahead log; by default, member/wal in the data directory");
     public static readonly Flag<string> Name = Flag.Text("name", "default", "Name of the restored member");
-    public static readonly Flag<string> InitialCluster = Flag.Text("initial-cluster", "default=http://localhost:2380",
+    public static readonly Flag<string> InitialCluster = Flag.Address("initial-cluster", "default=http://localhost:2380",
         "All members of the new cluster with their peer URLs, as NAME=URL,...");
     public static readonly Flag<string> InitialClusterToken = Flag.Text("initial-cluster-token", "etcd-cluster",
         "Token from which the new cluster ID and member IDs are derived; use the same token for all members. A restore with "
         + "neither this flag nor --initial-cluster uses a random one");
-    public static readonly Flag<string> InitialAdvertisePeerUrls = Flag.Text("initial-advertise-peer-urls",
+    public static readonly Flag<string> InitialAdvertisePeerUrls = Flag.Address("initial-advertise-peer-urls",
         "http://localhost:2380", "Comma-separated peer URLs of the restored member, as in --initial-cluster");
     public static readonly Flag<string> DataDir = Flag.Text("data-dir", "",
         "Data directory to create, which must be missing or empty; by default, NAME.etcd");

@@ -168,6 +168,12 @@ public sealed class OptionsTests
     }
 
     [Theory]
+    [InlineData("http://app:1234;secret=x@host")]
+    [InlineData("http://app:1234;secret=x;y@host;callTimeout=2s")]
+    public void A_part_of_a_password_is_not_shown_as_an_unknown_setting(string text) =>
+        Assert.DoesNotContain("secret", Assert.Throws<ArgumentException>(() => new EtcdClient(text)).ToString());
+
+    [Theory]
     [InlineData("http://app:a%2Fb%2Cc%3B@a:1", "a/b,c;")]
     [InlineData("http://app:a@b?c#@a:1/,unix:@abstract", "a@b?c#")]
     [InlineData("app:p@a:1,app:p@b:2", "p")]

@@ -133,8 +133,16 @@ internal static partial class ConnectionString
         }
 
         string name = found[..^1].TrimEnd();
-        return IsKnown(name) ? name : throw new ArgumentException(
-            $"a connection string has no setting \"{name}\"; there are {string.Join(", ", Names)}");
+        if (IsKnown(name))
+        {
+            return name;
+        }
+
+        // In "http://app:1234;abc=x@host", what looks like a name is a part of the password.
+        string fault = text.Contains('@')
+            ? "an unknown setting, which is not shown because it may be part of a URL's password (write \";\" there as %3B)"
+            : $"no setting \"{name}\"";
+        throw new ArgumentException($"a connection string has {fault}; there are {string.Join(", ", Names)}");
     }
 
     /// <summary>Takes a value from the start of the text. A quotation mark is special only as its first character.</summary>

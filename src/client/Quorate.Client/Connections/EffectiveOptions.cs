@@ -149,7 +149,7 @@ internal static class EffectiveOptions
     /// </summary>
     private static bool MayHaveTornPassword(IReadOnlyList<string> endpoints, ReadOnlySpan<char> rest = default)
     {
-        string[] urls = [.. endpoints.Where(each => !string.IsNullOrWhiteSpace(each) && !IsSocket(each))];
+        string[] urls = [.. endpoints.Where(each => !string.IsNullOrWhiteSpace(each) && !UrlLogin.IsSocket(each))];
         if (urls.Zip(urls.Skip(1)).Any(pair => HasUser(pair.Second) && !pair.Second.Contains("://", StringComparison.Ordinal)
             && !(HasUser(pair.First) && UserOf(pair.First).Trim() == UserOf(pair.Second).Trim())))
         {
@@ -161,7 +161,7 @@ internal static class EffectiveOptions
                 url.Contains('@', StringComparison.Ordinal) || ClientEndpoint.GetValidationError(url) is not null);
     }
 
-    private static bool HasUser(string endpoint) => !IsSocket(endpoint)
+    private static bool HasUser(string endpoint) => !UrlLogin.IsSocket(endpoint)
         && Authority(endpoint).Contains('@', StringComparison.Ordinal);
 
     private static string UserOf(string endpoint) => Authority(endpoint)[..Authority(endpoint).LastIndexOf('@')];
@@ -172,6 +172,4 @@ internal static class EffectiveOptions
         int end = endpoint.IndexOf('/', start);
         return end < 0 ? endpoint[start..] : endpoint[start..end];
     }
-
-    private static bool IsSocket(string endpoint) => endpoint.Trim().Split(':')[0].ToLowerInvariant() is "unix" or "unixs";
 }

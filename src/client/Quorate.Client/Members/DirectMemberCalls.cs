@@ -52,7 +52,8 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
         catch (Exception error) when (error is ArgumentException or FormatException)
         {
             // The URL is malformed. Members can advertise any text as their URL, so treat this like an unreachable member.
-            throw new EtcdException(StatusCode.Unavailable, $"{url} cannot be called: {error.Message}", error);
+            throw new EtcdException(StatusCode.Unavailable,
+                $"{UrlLogin.Hide(url ?? "")} cannot be called: {error.Message}", error);
         }
     }
 
@@ -115,7 +116,7 @@ internal sealed class DirectMemberCalls(ClusterConnection client) : IAsyncDispos
 
             if (!UsesPlainUrls && Urls.FindObstacle(url) is { } obstacle)
             {
-                throw new EtcdException(StatusCode.Unavailable, $"{url} was not called, because it {obstacle}");
+                throw new EtcdException(StatusCode.Unavailable, $"{UrlLogin.Hide(url)} was not called, because it {obstacle}");
             }
 
             EtcdClientOptions options = OptionsFor(client, url);

@@ -1,3 +1,5 @@
+using Quorate.Protocol.Transport;
+
 namespace Quorate.Client.Members;
 
 /// <summary>A new member that is about to be started. It builds the command line for that start.</summary>
@@ -27,7 +29,7 @@ internal sealed record MemberStartCommand(string Name, string PeerUrl, string Cl
 
         if (Array.Find([peerUrl, clientUrl], url => url.Length > 0 && Parse(url) is null) is { } invalid)
         {
-            throw new ArgumentException($"{invalid} is not an HTTP or HTTPS URL");
+            throw new ArgumentException($"{UrlLogin.Hide(invalid)} is not an HTTP or HTTPS URL");
         }
 
         if (clientUrl.Length > 0 || Parse(peerUrl) is not { } peer)

@@ -1,3 +1,5 @@
+using Quorate.Protocol.Transport;
+
 namespace Quorate.Diagnostics.Logging;
 
 /// <summary>
@@ -28,13 +30,13 @@ internal static class Secrets
                 return [.. shown[..index], Hidden];
             }
 
-            if (argument.Split('=', 2) is [var name, var value])
+            if (argument.Split('=', 2) is [var name, var value] && (name.StartsWith('-') || !UrlLogin.MayBeIn(argument)))
             {
                 shown[index] = $"{name}={Hide(name, value)}";
                 continue;
             }
 
-            shown[index] = argument;
+            shown[index] = Hide("", argument);
             bool takesSecret = argument.StartsWith('-') && (IsPassword(argument) || IsUser(argument) || IsSecretFile(argument));
             if (takesSecret && ++index < shown.Length)
             {
@@ -53,7 +55,12 @@ internal static class Secrets
             return Hidden;
         }
 
-        return IsUser(name) && value.Split(':', 2) is [var user, _] ? $"{user}:{Hidden}" : value;
+        if (value.Split(':', 2) is not [var user, _])
+        {
+            return value;
+        }
+
+        return IsUser(name) ? $"{user}:{Hidden}" : UrlLogin.Hide(value);
     }
 
     internal static bool IsPem(string text) => text.Contains("-----BEGIN", StringComparison.Ordinal);

@@ -173,5 +173,6 @@ internal sealed class ClientEndpoint
 
     private static string Bracket(string host) => host.Contains(':', StringComparison.Ordinal) ? $"[{host}]" : host;
 
-    private static ArgumentException Invalid(string text, string cause) => new($"\"{text}\" is not a valid endpoint: {cause}");
+    private static ArgumentException Invalid(string text, string cause) =>
+        new(UrlLogin.Conceal(text, $"\"{text}\" is not a valid endpoint: {cause}"));
 }

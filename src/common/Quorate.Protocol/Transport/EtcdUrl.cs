@@ -29,7 +29,27 @@ internal sealed record EtcdUrl(string Scheme, string Host, int Port, string Text
     }
 
     /// <summary>Returns why a normalized text is not such a URL; null if it is one.</summary>
-    public static string? GetValidationError(string text)
+    public static string? GetValidationError(string text) => UrlLogin.Conceal(text, FindFault(text));
+
+    public static EtcdUrl Parse(string text)
+    {
+        (string scheme, string rest) = Split(text);
+        if (scheme is "unix" or "unixs")
+        {
+            return new EtcdUrl(scheme, rest, 0, text);
+        }
+
+        int colon = rest.LastIndexOf(':');
+        int port = int.Parse(rest.AsSpan(colon + 1), CultureInfo.InvariantCulture);
+        return new EtcdUrl(scheme, rest[..colon].Trim('[', ']'), port, text);
+    }
+
+    /// <summary>Parses a comma-separated list like etcd: removes spaces and duplicates, and sorts it.</summary>
+    public static IReadOnlyList<EtcdUrl> ParseList(string text) =>
+        [.. text.Split(',').Select(Normalize).Where(url => url.Length > 0).Distinct().Order(StringComparer.Ordinal)
+            .Select(Parse)];
+
+    private static string? FindFault(string text)
     {
         (string scheme, string rest) = Split(text);
         if (scheme is not ("http" or "https" or "unix" or "unixs"))
@@ -54,24 +74,6 @@ internal sealed record EtcdUrl(string Scheme, string Host, int Port, string Text
 
         return path < 0 ? null : $"URL must not contain a path: {text}";
     }
-
-    public static EtcdUrl Parse(string text)
-    {
-        (string scheme, string rest) = Split(text);
-        if (scheme is "unix" or "unixs")
-        {
-            return new EtcdUrl(scheme, rest, 0, text);
-        }
-
-        int colon = rest.LastIndexOf(':');
-        int port = int.Parse(rest.AsSpan(colon + 1), CultureInfo.InvariantCulture);
-        return new EtcdUrl(scheme, rest[..colon].Trim('[', ']'), port, text);
-    }
-
-    /// <summary>Parses a comma-separated list like etcd: removes spaces and duplicates, and sorts it.</summary>
-    public static IReadOnlyList<EtcdUrl> ParseList(string text) =>
-        [.. text.Split(',').Select(Normalize).Where(url => url.Length > 0).Distinct().Order(StringComparer.Ordinal)
-            .Select(Parse)];
 
     /// <summary>Splits off the scheme. unix:/path has the same meaning as unix:///path.</summary>
     private static (string Scheme, string Remainder) Split(string text)

@@ -3,6 +3,7 @@ using Quorate.Client.Members;
 using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Etcdctl.Commands;
 
@@ -16,7 +17,7 @@ internal static class MemberCommands
         + "--wait is the timeout for all these steps together, and --wait=0s means no timeout");
     private static readonly Flag<string> s_name = Flag.Text("name", "",
         "Name of the learner to promote, as an alternative to passing its ID or name as an argument");
-    private static readonly Flag<string> s_peerUrls = Flag.Text("peer-urls", "",
+    private static readonly Flag<string> s_peerUrls = Flag.Address("peer-urls", "",
         "Comma-separated peer URLs of the new member. Required if the new member runs Go etcd, or if the old member "
         + "is still running and the new one gets the same name. To reuse the old member's URLs, specify the old "
         + "member by its ID, not by its name");
@@ -114,7 +115,7 @@ internal static class MemberCommands
     /// <summary>Returns the end of an error about too many arguments, which is empty unless one of them is a URL.</summary>
     private static string SuggestPeerUrls(CtlContext context) => string.Concat(context.Arguments
         .Where(argument => argument.StartsWith("http", StringComparison.OrdinalIgnoreCase))
-        .Select(argument => $", did you mean --peer-urls={argument}"));
+        .Select(argument => $", did you mean --peer-urls={UrlLogin.Hide(argument)}"));
 
     private static Task<int> ReplaceAsync(CtlContext context)
     {

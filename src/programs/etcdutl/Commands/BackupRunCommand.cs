@@ -25,7 +25,7 @@ internal static class BackupRunCommand
     private static readonly Flag<TimeSpan> s_baseInterval = Flag.Text("base-interval", "1d",
         "How often a new full snapshot is taken. Some events, such as a new series, cause one "
         + "sooner").Select(text => ParseDays("base-interval", text));
-    private static readonly Flag<string> s_metricsAddr = Flag.Text("metrics-addr", "",
+    private static readonly Flag<string> s_metricsAddr = Flag.Address("metrics-addr", "",
         "Address and port at which to serve /metrics, such as 127.0.0.1:9379, or :9379 for all interfaces");
 
     private static readonly TimeSpan s_shortestInterval = TimeSpan.FromMilliseconds(100);

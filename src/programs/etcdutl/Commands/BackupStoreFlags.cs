@@ -1,5 +1,6 @@
 using Quorate.Backup.Stores;
 using Quorate.CommandLine;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Etcdutl.Commands;
 
@@ -61,7 +62,8 @@ internal static class BackupStoreFlags
         // location would be taken as a folder on this host.
         return options.IsS3 || options.S3.Endpoint is null
             ? options
-            : throw CommandException.BadArguments($"--s3-endpoint needs s3://BUCKET/PREFIX, and {location} is a folder");
+            : throw CommandException.BadArguments(
+                $"--s3-endpoint needs s3://BUCKET/PREFIX, and {UrlLogin.Hide(location)} is a folder");
     }
 
     /// <summary>

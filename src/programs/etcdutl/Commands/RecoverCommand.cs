@@ -24,7 +24,7 @@ internal static class RecoverCommand
     private static readonly Flag<bool> s_apply = Flag.Boolean("apply",
         "Create a new one-member cluster in --data-dir; without this flag, the command only prints the recovery steps. The "
         + "flag is refused if the directories still form a quorum, except with --new-peer-urls");
-    private static readonly Flag<string> s_newPeerUrls = Flag.Text("new-peer-urls", "",
+    private static readonly Flag<string> s_newPeerUrls = Flag.Address("new-peer-urls", "",
         "New peer URLs for members whose address has changed, as NAME=URL,... With this flag, the recovery creates a new "
         + "cluster even if a majority of the members still have their data and could simply be restarted");
     private static readonly Flag<bool> s_skipPeerCheck = Flag.Boolean("skip-peer-check",

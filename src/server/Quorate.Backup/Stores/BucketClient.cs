@@ -6,6 +6,7 @@ using Amazon.Runtime;
 using Amazon.S3;
 using Amazon.S3.Model;
 using Quorate.Protocol;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Backup.Stores;
 
@@ -52,7 +53,8 @@ internal sealed class BucketClient : IDisposable
             || !parts[0].All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '-' or '.' or '_'))
         {
             throw BackupException.InvalidArgument(
-                $"{location} is not of the form s3://BUCKET/PREFIX; the address of the service goes in --s3-endpoint");
+                $"{UrlLogin.Hide(location)} is not of the form s3://BUCKET/PREFIX; "
+                + "the address of the service goes in --s3-endpoint");
         }
 
         (Name, Prefix, Options) = (parts[0], string.Concat(parts.Skip(1).Select(part => $"{part}/")), options);
@@ -237,7 +239,8 @@ internal sealed class BucketClient : IDisposable
 
     private string Explain(Exception error)
     {
-        string service = Client.Config.ServiceURL?.TrimEnd('/') ?? $"AWS in {Client.Config.RegionEndpoint.SystemName}";
+        string service = UrlLogin.Hide(
+            Client.Config.ServiceURL?.TrimEnd('/') ?? $"AWS in {Client.Config.RegionEndpoint.SystemName}");
         return error switch
         {
             AmazonS3Exception { ErrorCode: "NoSuchBucket" } => $"{service} has no bucket {Name}; create it first",

@@ -70,7 +70,8 @@ internal static class S3ClientFactory
 
         if (!Uri.TryCreate(endpoint, UriKind.Absolute, out Uri? url) || url.Scheme is not ("http" or "https"))
         {
-            throw BackupException.InvalidArgument($"the S3 endpoint {endpoint} is not a URL such as https://s3.example.com:9000");
+            throw BackupException.InvalidArgument(
+                $"the S3 endpoint {UrlLogin.Hide(endpoint)} is not a URL such as https://s3.example.com:9000");
         }
 
         (config.ServiceURL, config.AuthenticationRegion) = (endpoint, region);

@@ -1,4 +1,5 @@
 using Quorate.CommandLine;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Backup.Stores;
 
@@ -37,6 +38,7 @@ internal sealed record StoreOptions(string Location)
             || Location.StartsWith("s3:", StringComparison.OrdinalIgnoreCase);
         return Location.Length > 0 && !looksLikeUrl
             ? new FolderStore(Location)
-            : throw BackupException.InvalidArgument($"{GoText.Quote(Location)} is neither a folder nor s3://BUCKET/PREFIX");
+            : throw BackupException.InvalidArgument(
+                $"{GoText.Quote(UrlLogin.Hide(Location))} is neither a folder nor s3://BUCKET/PREFIX");
     }
 }

@@ -14,6 +14,16 @@ internal static class GatewayAddresses
 {
     private const int NoPort = -1;
 
+    public static IReadOnlyList<SrvMemberAddress> ParseAll(IReadOnlyList<string> endpoints)
+    {
+        if (endpoints.Any(UrlLogin.MayBeIn))
+        {
+            throw new GatewayException(UrlLogin.Refusal);
+        }
+
+        return [.. endpoints.Where(endpoint => endpoint.Length > 0).Select(Parse)];
+    }
+
     /// <summary>Parses an endpoint. A path after the address is ignored.</summary>
     public static SrvMemberAddress Parse(string endpoint)
     {

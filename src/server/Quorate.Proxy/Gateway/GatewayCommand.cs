@@ -25,14 +25,14 @@ internal static class GatewayCommand
     {
         TcpGateway.ForwardOnPollingThreads();
         EtcdLog log = EtcdLog.Default;
-        log.Info("Running: ", ("args", (string[])["etcd", .. arguments]));
+        log.Info("Running: ", ("args", (string[])["etcd", .. Secrets.Hide(arguments)]));
         IReadOnlyList<SrvMemberAddress> targets;
         ClusterConnection? members;
         IPEndPoint place;
         try
         {
             targets = await MemberDiscovery.FindAsync(options.Discovery).ConfigureAwait(false) is { Count: > 0 } found ? found
-                : [.. options.Endpoints.Where(endpoint => endpoint.Length > 0).Select(GatewayAddresses.Parse)];
+                : GatewayAddresses.ParseAll(options.Endpoints);
             members = Connect(options, targets, log);
             place = await GatewayAddresses.PlaceAsync(options.ListenAddress, targets,
                 remembersMembers: members?.Follower?.Members.Known is not null, log).ConfigureAwait(false);

@@ -6,7 +6,7 @@ namespace Quorate.Proxy.Gateway;
 /// <summary>The flags of "etcd gateway start".</summary>
 internal sealed class GatewayOptions(FlagSet flags)
 {
-    public string ListenAddress { get; } = flags.Declare(Flag.Text("listen-addr", "127.0.0.1:23790",
+    public string ListenAddress { get; } = flags.Declare(Flag.Address("listen-addr", "127.0.0.1:23790",
         "host:port on which to listen for client connections"));
 
     /// <summary>The endpoints of --endpoints, or else those of the profile.</summary>

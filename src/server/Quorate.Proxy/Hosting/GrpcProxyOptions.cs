@@ -6,7 +6,7 @@ namespace Quorate.Proxy.Hosting;
 /// <summary>The flags of "etcd grpc-proxy start".</summary>
 internal sealed class GrpcProxyOptions(FlagSet flags)
 {
-    public string AdvertisedUrl { get; } = flags.Declare(Flag.Text("advertise-client-url", "127.0.0.1:23790",
+    public string AdvertisedUrl { get; } = flags.Declare(Flag.Address("advertise-client-url", "127.0.0.1:23790",
         "address of this proxy that is registered and shown in the member list"));
 
     public string ResolverPrefix { get; } = flags.Declare(Flag.Text("resolver-prefix", "",

@@ -5,10 +5,10 @@ namespace Quorate.Proxy.Hosting;
 /// <summary>The flags of the gRPC proxy for the connections of its clients.</summary>
 internal sealed class ListenOptions(FlagSet flags)
 {
-    public string Address { get; } = flags.Declare(Flag.Text("listen-addr", "127.0.0.1:23790",
+    public string Address { get; } = flags.Declare(Flag.Address("listen-addr", "127.0.0.1:23790",
         "host:port on which to listen for client connections"));
 
-    public string MetricsUrl { get; } = flags.Declare(Flag.Text("metrics-addr", "",
+    public string MetricsUrl { get; } = flags.Declare(Flag.Address("metrics-addr", "",
         "additional URL on which to serve /metrics and /health"));
 
     public string DataDirectory { get; } = flags.Declare(Flag.Text("data-dir", "default.proxy",

@@ -1,4 +1,6 @@
+using Quorate.Diagnostics.Logging;
 using Quorate.Diagnostics.Settings;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Server.Hosting;
 using Quorate.Server.Hosting.Configuration;
 using Quorate.Server.Hosting.Flags;
@@ -33,6 +35,46 @@ public sealed class FlagTests : IDisposable
     public static TheoryData<string> Names => [.. ServerFlags.All.Select(flag => flag.Name).Where(name => name != "config-file")];
 
     public void Dispose() => File.Delete(_file);
+
+    [Theory]
+    [InlineData("http://app:hunter2@host")]
+    [InlineData("http://app:hunter2,hunter2@host:2379")]
+    [InlineData("http://app:1234/hunter2@host:2379")]
+    [InlineData("m1=http://app:hunter2=hunter2@host:2380")]
+    public void No_error_or_log_line_shows_the_password_of_a_URL(string url)
+    {
+        List<string> shown = [$"{Record.Exception(() => Parse([url]))}"];
+        shown.Add($"{Record.Exception(() => InitialCluster.Parse($"m1={url}"))}");
+        foreach (FlagDefinition flag in ServerFlags.All.Where(flag => flag.Name != "config-file"))
+        {
+            File.WriteAllText(_file, $"{flag.Name}: {url}");
+            Func<EtcdOptions>[] sources =
+            [
+                () => Parse([$"--{flag.Name}={url}"]),
+                () => Parse([$"--{flag.Name}", url]),
+                () => Parse([$"--config-file={_file}"]),
+                () => EtcdOptions.FromCommandLine([], new Dictionary<string, string> { [flag.Variable] = url }),
+                () => new EtcdOptions(new Dictionary<string, string> { [flag.Name] = url }),
+            ];
+            shown.AddRange(sources.Select(read => $"{Record.Exception(() => shown.Add(NotesOf(read())))}"));
+            shown.AddRange(Secrets.Hide([$"--{flag.Name}={url}", $"--{flag.Name}", url]));
+        }
+
+        Assert.DoesNotContain(shown, text => text.Contains("hunter2", StringComparison.Ordinal));
+        Assert.Throws<FlagException>(() => Parse([$"--join={url}"]));
+
+        static string NotesOf(EtcdOptions options) => string.Join(' ', options.Notes.SelectMany(note => note.Fields));
+    }
+
+    [Theory]
+    [InlineData("--name=etcd@1")]
+    [InlineData("--listen-peer-urls=unix://@peer")]
+    [InlineData("--initial-cluster=etcd@1=http://a:2380,etcd@2=http://b:2380")]
+    public void An_at_sign_in_a_name_or_a_socket_is_no_login(string argument)
+    {
+        Parse([argument]);
+        Assert.Equal([argument], Secrets.Hide([argument]));
+    }
 
     [Theory]
     [MemberData(nameof(Names))]

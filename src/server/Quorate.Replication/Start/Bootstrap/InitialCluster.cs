@@ -22,7 +22,12 @@ internal sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<
             .Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Select(pair => pair.Split('=', 2))
             .Select(parts => (parts[0], parts.Length == 1 ? "" : EtcdUrl.Normalize(parts[1])))];
         string? fault = pairs.Select(pair => EtcdUrl.GetValidationError(pair.Url)).FirstOrDefault(each => each is not null);
-        return fault is not null ? throw new OptionsException(fault) : [.. pairs.GroupBy(pair => pair.Name, pair => pair.Url)
+        if (UrlLogin.Conceal(text, fault) is { } shown)
+        {
+            throw new OptionsException(shown);
+        }
+
+        return [.. pairs.GroupBy(pair => pair.Name, pair => pair.Url)
             .Select(member => (member.Key, (IReadOnlyList<string>)[.. member.Order(StringComparer.Ordinal)]))];
     }
 

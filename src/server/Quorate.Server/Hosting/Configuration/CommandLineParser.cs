@@ -1,5 +1,6 @@
 using Quorate.Diagnostics.Settings;
 using Quorate.Server.Hosting.Flags;
+using static Quorate.Protocol.Transport.UrlLogin;
 
 namespace Quorate.Server.Hosting.Configuration;
 
@@ -31,10 +32,10 @@ internal sealed class CommandLineParser
     /// </exception>
     public static ConfiguredValues Parse(IReadOnlyList<string> arguments) => new CommandLineParser(arguments).ParseAll();
 
-    private static FlagException Undefined(string name) => new($"flag provided but not defined: -{name}");
+    private static FlagException Undefined(string name) => new($"flag provided but not defined: -{Hide(name)}");
 
     /// <param name="before">The last flag, as it was written; null if there is none.</param>
-    private static OptionsException NotAFlag(string argument, string? before) => new($"\"{argument}\" is not a valid flag")
+    private static OptionsException NotAFlag(string argument, string? before) => new($"\"{Hide(argument)}\" is not a valid flag")
     {
         Remedy = before is not null && ServerFlags.ByName.GetValueOrDefault(before.TrimStart('-')) is { Kind: FlagKind.Boolean }
             && bool.TryParse(argument, out bool value)
@@ -56,7 +57,7 @@ internal sealed class CommandLineParser
             string text = argument[1] == '-' ? argument[2..] : argument[1..];
             if (text[0] is '-' or '=')
             {
-                throw new FlagException($"bad flag syntax: {argument}");
+                throw new FlagException($"bad flag syntax: {Hide(argument)}");
             }
 
             string[] parts = text.Split('=', 2);
@@ -132,7 +133,7 @@ internal sealed class CommandLineParser
         {
             value ??= "true";
             return flag.GetValidationError(value) is { } reason
-                ? throw new FlagException($"invalid boolean value \"{value}\" for -{name}: {reason}")
+                ? throw new FlagException($"invalid boolean value \"{Hide(value)}\" for -{name}: {reason}")
                 : value;
         }
 
@@ -142,7 +143,7 @@ internal sealed class CommandLineParser
         }
 
         return flag.GetValidationError(value) is { } error
-            ? throw new FlagException($"invalid value \"{value}\" for flag -{name}: {error}")
+            ? throw new FlagException($"invalid value \"{Hide(value)}\" for flag -{name}: {error}")
             : value;
     }
 }

@@ -1,6 +1,7 @@
 using System.Globalization;
 using Quorate.Diagnostics.Settings;
 using Quorate.Protocol.GoSyntax;
+using Quorate.Protocol.Transport;
 using Quorate.Server.Hosting.Flags;
 using YamlDotNet.Core;
 
@@ -236,7 +237,7 @@ internal sealed class ConfigFile
 
         if (isClusterState)
         {
-            throw ErrorAt(line, $"unexpected clusterState \"{text}\": {key} must be new or existing");
+            throw ErrorAt(line, $"unexpected clusterState \"{UrlLogin.Hide(text)}\": {key} must be new or existing");
         }
 
         if (Is(flag, s_flags.Features.Gates))
@@ -278,7 +279,7 @@ internal sealed class ConfigFile
                 ?? (Durations.TryParse(scalar.Text, out _) ? scalar.Text : null),
             _ => scalar.Text,
         };
-        return text ?? throw ErrorAt(line, $"{key} must be {Expected(flag)}, not \"{scalar.Text}\"");
+        return text ?? throw ErrorAt(line, $"{key} must be {Expected(flag)}, not \"{UrlLogin.Hide(scalar.Text)}\"");
     }
 
     private static bool Is(FlagDefinition definition, params Flag[] flags) => flags.Any(flag => flag.Name == definition.Name);

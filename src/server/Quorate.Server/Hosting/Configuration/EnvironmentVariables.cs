@@ -1,4 +1,5 @@
 using Quorate.Diagnostics.Logging;
+using Quorate.Protocol.Transport;
 using Quorate.Server.Hosting.Flags;
 
 namespace Quorate.Server.Hosting.Configuration;
@@ -27,7 +28,7 @@ internal static class EnvironmentVariables
             string value = Unquote(given);
             if (variable == "ETCD_VERSION")
             {
-                configured.Warn("cannot set special environment variable", ("key", variable), ("value", value));
+                configured.Warn("cannot set special environment variable", ("key", variable), ("value", UrlLogin.Hide(value)));
             }
             else if (LegacyEtcdFlag.FindVariable(variable) is { } old && old.Accepts(value))
             {
@@ -68,7 +69,7 @@ internal static class EnvironmentVariables
     {
         if (flag.GetValidationError(value) is { } error)
         {
-            throw new OptionsException($"invalid value \"{value}\" for {variable}: {error}");
+            throw new OptionsException($"invalid value \"{UrlLogin.Hide(value)}\" for {variable}: {error}");
         }
     }
 

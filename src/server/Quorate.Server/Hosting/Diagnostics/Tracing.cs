@@ -53,7 +53,7 @@ internal sealed class Tracing : IDisposable
         log.Info("distributed tracing setup enabled");
         log.Write(LogLevel.Debug, "distributed tracing enabled",
         [
-            ("address", flags.Address.Value), ("service-name", flags.ServiceName.Value),
+            ("address", UrlLogin.Hide(flags.Address.Value)), ("service-name", flags.ServiceName.Value),
             ("service-instance-id", flags.InstanceId.Value), ("sampling-rate", flags.SamplingRate.Value),
         ]);
     }

@@ -1,3 +1,5 @@
+using Quorate.Protocol.Transport;
+
 namespace Quorate.Server.Hosting.Flags;
 
 /// <summary>The flags for finding the initial members through a discovery service or DNS.</summary>
@@ -12,7 +14,7 @@ internal sealed class DiscoveryFlags(FlagReader flags)
     public Flag<IReadOnlyList<string>> Endpoints { get; } = flags.List("discovery-endpoints", "",
         "Comma-separated endpoints of the discovery service: another etcd cluster through which the members of a new cluster "
         + "find each other.",
-        key: ClientSection + "endpoints");
+        key: ClientSection + "endpoints", validate: value => UrlLogin.MayBeIn(value) ? UrlLogin.Refusal : null);
 
     public Flag<TimeSpan> DialTimeout { get; } = flags.Duration("discovery-dial-timeout", "2s",
         "Timeout for connecting to the discovery service. Values below 2s are raised to 2s.",

@@ -1,4 +1,5 @@
 using Quorate.Protocol.GoSyntax;
+using Quorate.Protocol.Transport;
 
 namespace Quorate.Server.Hosting.Flags;
 
@@ -33,9 +34,9 @@ internal sealed record FlagDefinition(string Name, FlagKind Kind, string Default
     /// <summary>The name of the environment variable with the same effect.</summary>
     public string Variable => "ETCD_" + Name.ToUpperInvariant().Replace('-', '_');
 
-    /// <summary>Returns why a value is invalid; null if it is valid.</summary>
+    /// <summary>Returns why a value is invalid; null if it is valid. The text quotes no URL's login.</summary>
     public string? GetValidationError(string value) =>
-        Validate is null ? FlagValueParser.GetValidationError(Kind, ToPlain(value)) : Validate(value);
+        UrlLogin.Conceal(value, Validate is null ? FlagValueParser.GetValidationError(Kind, ToPlain(value)) : Validate(value));
 
     /// <inheritdoc cref="IntegerFlagUnit.ToPlain"/>
     public string ToPlain(string value) => Unit?.ToPlain(value) ?? value;

@@ -17,6 +17,7 @@ internal static class FlagValueParser
         FlagKind.Unsigned => GetUnsignedError(text, ulong.MaxValue, ParseError),
         FlagKind.Duration when !Durations.TryParse(text, out _) => ParseError,
         FlagKind.Urls when text.Length > 0 => GetUrlsError(text),
+        FlagKind.Endpoints when UrlLogin.MayBeIn(text) => UrlLogin.Refusal,
         FlagKind.Endpoints when text.Length > 0 =>
             text.Split(',').Select(ClientEndpoint.GetValidationError).FirstOrDefault(error => error is not null),
         _ => null,

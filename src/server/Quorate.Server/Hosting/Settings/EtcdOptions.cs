@@ -30,7 +30,7 @@ internal sealed class EtcdOptions
                 ?? throw new ArgumentException($"no such flag: {name}");
             if (flag.GetValidationError(value) is { } error)
             {
-                throw new ArgumentException($"invalid value \"{value}\" for {name}: {error}");
+                throw new ArgumentException($"invalid value \"{UrlLogin.Hide(value)}\" for {name}: {error}");
             }
         }
 
