@@ -100,7 +100,10 @@ internal sealed class EtcdReminderTable(EtcdClient client, IOptions<ClusterOptio
 
     private string Key(GrainId grain, string name) => GrainKey(grain) + Uri.EscapeDataString(name);
 
-    private static List<ReminderEntry> Parse(IReadOnlyList<EtcdPair> pairs) => [.. pairs.Select(pair =>
+    private static List<ReminderEntry> Parse(IReadOnlyList<EtcdPair> pairs) =>
+        [.. pairs.Select(pair => MembershipSchema.Decode(pair, ParseRow))];
+
+    private static ReminderEntry ParseRow(EtcdPair pair)
     {
         using var json = JsonDocument.Parse(pair.Value);
         JsonElement row = json.RootElement;
@@ -112,5 +115,5 @@ internal sealed class EtcdReminderTable(EtcdClient client, IOptions<ClusterOptio
             Period = TimeSpan.FromTicks(row.GetProperty("periodTicks").GetInt64()),
             ETag = pair.ModRevision.ToString(CultureInfo.InvariantCulture),
         };
-    })];
+    }
 }

@@ -30,11 +30,11 @@ internal sealed class MembershipSchema(string prefix, string clusterId)
     public MembershipTableData Read(IReadOnlyList<EtcdPair> pairs)
     {
         var alive = pairs.Where(pair => pair.KeyText.StartsWith(Alive, StringComparison.Ordinal))
-            .ToDictionary(pair => pair.KeyText[Alive.Length..], pair => Time(pair.ValueText));
+            .ToDictionary(pair => pair.KeyText[Alive.Length..], pair => Decode(pair, each => Time(each.ValueText)));
         List<Tuple<MembershipEntry, string>> rows = [];
         foreach (EtcdPair pair in pairs.Where(pair => pair.KeyText.StartsWith(Silos, StringComparison.Ordinal)))
         {
-            MembershipEntry entry = Parse(pair);
+            MembershipEntry entry = Decode(pair, Parse);
             if (alive.TryGetValue(pair.KeyText[Silos.Length..], out DateTime time) && time > entry.IAmAliveTime)
             {
                 entry.IAmAliveTime = time;
@@ -45,7 +45,7 @@ internal sealed class MembershipSchema(string prefix, string clusterId)
 
         EtcdPair? version = pairs.FirstOrDefault(pair => pair.KeyText == Version);
         return new MembershipTableData(rows, version is null ? new TableVersion(0, "0")
-            : new TableVersion(int.Parse(version.ValueText, CultureInfo.InvariantCulture), Etag(version)));
+            : new TableVersion(Decode(version, each => int.Parse(each.ValueText, CultureInfo.InvariantCulture)), Etag(version)));
     }
 
     /// <summary>
@@ -53,6 +53,21 @@ internal sealed class MembershipSchema(string prefix, string clusterId)
     /// </summary>
     public static Condition IsAt(string key, string etag) =>
         Condition.ModRevision(key, Comparison.Equal, long.Parse(etag, CultureInfo.InvariantCulture));
+
+    /// <summary>Converts a stored value. The errors of .NET's parsers would quote it, and not name its key.</summary>
+    /// <exception cref="InvalidDataException">The value is malformed.</exception>
+    public static T Decode<T>(EtcdPair pair, Func<EtcdPair, T> parse)
+    {
+        try
+        {
+            return parse(pair);
+        }
+        catch (Exception error) when (error is JsonException or FormatException or OverflowException or ArgumentException
+            or InvalidOperationException or KeyNotFoundException)
+        {
+            throw new InvalidDataException($"the value of {pair.KeyText} at revision {pair.ModRevision} is malformed");
+        }
+    }
 
     public static string Text(DateTime time) => time.ToString("O", CultureInfo.InvariantCulture);
 

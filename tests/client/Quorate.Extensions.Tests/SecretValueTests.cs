@@ -89,6 +89,36 @@ public sealed class SecretValueTests
         Assert.DoesNotContain(_output, line => line.Contains(Marker, StringComparison.Ordinal));
     }
 
+    /// <summary>The cache converts values itself. Settings are texts, which only the application's binder converts.</summary>
+    [Fact]
+    public async Task Valid_JSON_of_the_wrong_type_is_a_bad_value_for_a_typed_cache_but_not_for_settings()
+    {
+        await using EtcdTestCluster etcd = await EtcdTestCluster.StartAsync();
+        await etcd.Client.PutAsync("v/Shop", """{ "Port": 1 }""");
+        await etcd.Client.PutAsync("c/Shop", """{ "Port": 1 }""");
+        var log = new FullLog(_output);
+        EtcdClientOptions options = Patient.Options with { Endpoints = etcd.Endpoints, LoggerFactory = log };
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
+        builder.Configuration.AddEtcd("v/", options);
+        builder.Services.AddSingleton<ILoggerFactory>(log).AddEtcdClient(options).AddEtcdCache<ShopOptions>("c/")
+            .AddHealthChecks().AddEtcd();
+        using IHost host = builder.Build();
+        await host.StartAsync();
+        var health = host.Services.GetRequiredService<HealthCheckService>();
+
+        await etcd.Client.PutAsync("v/Shop", $$"""{ "Port": "{{Marker}}" }""");
+        await Eventually.HoldsAsync(() => builder.Configuration["Shop:Port"] == Marker);
+        Assert.Equal(HealthStatus.Healthy, (await health.CheckHealthAsync()).Status);
+        Assert.Throws<InvalidOperationException>(() => builder.Configuration.GetSection("Shop").Get<ShopOptions>());
+
+        await etcd.Client.PutAsync("c/Shop", $$"""{ "Port": "{{Marker}}" }""");
+        Assert.Equal(1, (await host.Services.GetRequiredService<EtcdCache<ShopOptions>>().LatestAsync())["Shop"].Port);
+        HealthReportEntry entry = (await health.CheckHealthAsync()).Entries["etcd"];
+        Assert.Equal(HealthStatus.Degraded, entry.Status);
+        Assert.Contains("c/Shop", entry.Description);
+        Assert.DoesNotContain(_output.Append(entry.Description!), line => line.Contains(Marker, StringComparison.Ordinal));
+    }
+
     private static EtcdBytes Damage(Random random)
     {
         int at = random.Next(Valid.Length);
