@@ -77,13 +77,17 @@ public partial class EtcdClient
     /// <param name="pageSize">The number of pairs to read with one call.</param>
     /// <param name="revision">The revision to read; 0 for the current one.</param>
     /// <exception cref="EtcdCompactedException">The revision was compacted before the last page was read.</exception>
-    public virtual async IAsyncEnumerable<EtcdPair> ReadAllAsync(KeyRange range, int pageSize = 1000, long revision = 0,
-        [EnumeratorCancellation] CancellationToken cancellation = default)
+    public virtual IAsyncEnumerable<EtcdPair> ReadAllAsync(KeyRange range, int pageSize = 1000, long revision = 0,
+        CancellationToken cancellation = default) => ReadPagesAsync(range, pageSize, revision, patience: null, cancellation);
+
+    /// <param name="patience">For how long each page waits for a limit, as in <c>AtAllowedRateAsync</c>.</param>
+    internal async IAsyncEnumerable<EtcdPair> ReadPagesAsync(KeyRange range, int pageSize, long revision,
+        Func<TimeSpan, TimeSpan?>? patience, [EnumeratorCancellation] CancellationToken cancellation)
     {
         for (KeyRange rest = range; ;)
         {
             var options = new RangeOptions { Limit = pageSize, Revision = revision };
-            RangeResult page = await AtAllowedRateAsync(() => RangeAsync(rest, options, cancellation), cancellation)
+            RangeResult page = await AtAllowedRateAsync(() => RangeAsync(rest, options, cancellation), cancellation, patience)
                 .ConfigureAwait(false);
             foreach (EtcdPair pair in page.Pairs)
             {

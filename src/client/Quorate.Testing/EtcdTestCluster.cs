@@ -2,6 +2,7 @@ using System.Net;
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
 using Quorate.Client;
+using Quorate.Client.Connections;
 using Quorate.Protocol.Verdicts;
 using Quorate.Server.Hosting;
 
@@ -27,6 +28,9 @@ public sealed class EtcdTestCluster : IAsyncDisposable
     /// <see cref="AdvanceAsync"/> no longer waits for any.
     /// </summary>
     private static readonly TimeSpan s_longestOpening = TimeSpan.FromSeconds(10);
+
+    /// <summary>The longest time to wait for a start. The test's options or changes of members may rule out a majority.</summary>
+    private static readonly TimeSpan s_longestStart = TimeSpan.FromMinutes(2);
 
     private readonly string _directory = Directory.CreateTempSubdirectory("etcd-").FullName;
     private readonly AdvanceableClock _time = new();
@@ -73,17 +77,24 @@ public sealed class EtcdTestCluster : IAsyncDisposable
     /// <summary>The client URLs of all members, including those that are stopped.</summary>
     public IReadOnlyList<string> Endpoints => _endpoints;
 
+    /// <summary>The clock for the time limit of a start.</summary>
+    private TimeProvider StartTime { get; init; } = TimeProvider.System;
+
     private bool HasMajority => _members.HasMajority(member => member.Serving is not null);
 
     /// <summary>Starts a cluster. When the method returns, the cluster accepts requests.</summary>
     /// <param name="members">The number of members.</param>
     /// <param name="loggers">The loggers for the members; null to log nothing.</param>
     /// <param name="configure">Changes the options of each member.</param>
-    public static async Task<EtcdTestCluster> StartAsync(int members = 1, ILoggerFactory? loggers = null,
-        Action<EtcdServerOptions>? configure = null)
+    /// <exception cref="TimeoutException">The members do not serve after two minutes.</exception>
+    public static Task<EtcdTestCluster> StartAsync(int members = 1, ILoggerFactory? loggers = null,
+        Action<EtcdServerOptions>? configure = null) => StartAsync(members, loggers, configure, TimeProvider.System);
+
+    internal static async Task<EtcdTestCluster> StartAsync(int members, ILoggerFactory? loggers,
+        Action<EtcdServerOptions>? configure, TimeProvider startTime)
     {
         ArgumentOutOfRangeException.ThrowIfLessThan(members, 1);
-        var cluster = new EtcdTestCluster(members, loggers, configure);
+        var cluster = new EtcdTestCluster(members, loggers, configure) { StartTime = startTime };
         try
         {
             await cluster.StartAsync([.. Enumerable.Range(0, members)]).ConfigureAwait(false);
@@ -128,6 +139,7 @@ public sealed class EtcdTestCluster : IAsyncDisposable
     /// method returns. Without a majority, it returns as soon as the member has its port, and the member waits for the others.
     /// </summary>
     /// <param name="member">The index of the member, from 0.</param>
+    /// <exception cref="TimeoutException">A majority is started, but does not serve after two minutes.</exception>
     public Task StartAsync(int member) => StartAsync([member]);
 
     /// <summary>
@@ -236,6 +248,19 @@ public sealed class EtcdTestCluster : IAsyncDisposable
     }
 
     private async Task StartAsync(int[] members)
+    {
+        Task starting = StartWithoutLimitAsync(members);
+        await starting.WaitAsync(s_longestStart, StartTime).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        if (!starting.IsCompleted)
+        {
+            DuplexCalls.Abandon(starting);
+            throw new TimeoutException("the members of the test cluster do not begin to serve; their loggers get the reason");
+        }
+
+        await starting.ConfigureAwait(false);
+    }
+
+    private async Task StartWithoutLimitAsync(int[] members)
     {
         ObjectDisposedException.ThrowIf(_isDisposed != 0, this);
         (Task<string> Url, Task Serving)[] starts = Array.ConvertAll(members, member => _members[member].Start());

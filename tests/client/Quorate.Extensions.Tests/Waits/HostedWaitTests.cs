@@ -9,6 +9,7 @@ using Quorate.Extensions.Configuration;
 using Quorate.Extensions.Hosting;
 using Quorate.Extensions.ServiceDiscovery;
 using Quorate.Protocol;
+using Quorate.Server.Hosting;
 
 namespace Quorate.Extensions.Tests.Waits;
 
@@ -16,7 +17,7 @@ namespace Quorate.Extensions.Tests.Waits;
 public sealed class HostedWaitTests(WaitCluster cluster) : IClassFixture<WaitCluster>
 {
     [Fact]
-    public void Every_service_that_a_host_calls_has_a_test_in_this_class()
+    public void Every_service_that_a_host_calls_has_a_test()
     {
         Type[] roles =
         [
@@ -26,6 +27,9 @@ public sealed class HostedWaitTests(WaitCluster cluster) : IClassFixture<WaitClu
         [
             typeof(HostedCache<>), typeof(LeaderElectedService<>), typeof(RegistrationService),
             typeof(EtcdConfigurationProvider), typeof(EtcdServiceEndpointProviderFactory), typeof(EtcdResolver),
+
+            // ServerWaitTests has its tests.
+            typeof(EmbeddedEtcd),
         ];
 
         Assert.Equal(tested.ToHashSet(), WaitTests.Packages.SelectMany(package => package.GetTypes())

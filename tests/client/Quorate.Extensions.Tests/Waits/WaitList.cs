@@ -9,6 +9,9 @@ internal enum Bound
     /// <summary>A time that the caller passes, or the method's default for it.</summary>
     OwnTimeout,
 
+    /// <summary>Fixed time limits of the member or of the test cluster, one for each step.</summary>
+    FixedLimits,
+
     /// <summary>The call timeout until the caller is in a lock's queue, and then the loss of its session.</summary>
     SessionTtl,
 
@@ -18,6 +21,7 @@ internal enum Bound
 
 /// <summary>
 /// Every public method that can wait, with what ends its wait. <see cref="WaitTests"/> calls each overload under each fault.
+/// The tables for Orleans are internal, and its test project calls all their methods in the same way.
 /// </summary>
 /// <remarks>
 /// To enter a new method, add "Type.Method" below its bound. Overloads share an entry, unless one has its own, which adds the
@@ -79,6 +83,18 @@ internal static class WaitList
             .. Of("EtcdCache", "AtLeastAsync ViewsAsync"),
             .. Of("EtcdCache`1", "AtLeastAsync ViewsAsync"),
             .. Of("EtcdWatch", "GetAsyncEnumerator"),
+        ],
+    }.SelectMany(group => group.Value, (group, method) => KeyValuePair.Create(method, group.Key)).ToDictionary();
+
+    /// <summary>The methods that start and stop members, which <see cref="ServerWaitTests"/> calls.</summary>
+    public static IReadOnlyDictionary<string, Bound> ServerMethods { get; } = new Dictionary<Bound, string[]>
+    {
+        [Bound.Cancellation] = ["EtcdServer.StartAsync", "EmbeddedEtcd.StartAsync"],
+        [Bound.FixedLimits] =
+        [
+            .. Of("EtcdServer", "DisposeAsync StopAsync"),
+            .. Of("EmbeddedEtcd", "Dispose DisposeAsync StopAsync"),
+            .. Of("EtcdTestCluster", "AdvanceAsync DisposeAsync StartAsync StopAsync"),
         ],
     }.SelectMany(group => group.Value, (group, method) => KeyValuePair.Create(method, group.Key)).ToDictionary();
 

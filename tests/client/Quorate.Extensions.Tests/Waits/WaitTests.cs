@@ -1,8 +1,10 @@
 using System.Reflection;
+using System.Text.RegularExpressions;
 using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Quorate.Client.DependencyInjection;
 using Quorate.DistributedLock;
+using Quorate.Server.Hosting;
 
 namespace Quorate.Extensions.Tests.Waits;
 
@@ -18,7 +20,7 @@ public sealed class WaitTests(WaitCluster cluster) : IClassFixture<WaitCluster>
     [
         typeof(EtcdClient).Assembly, typeof(EtcdClientServices).Assembly, typeof(EtcdConfigurationExtensions).Assembly,
         typeof(EtcdHostingExtensions).Assembly, typeof(EtcdServiceDiscoveryExtensions).Assembly,
-        typeof(EtcdDistributedLock).Assembly,
+        typeof(EtcdDistributedLock).Assembly, typeof(EtcdServer).Assembly, typeof(EtcdTestCluster).Assembly,
     ];
 
     private static ILookup<string, MethodInfo> PublicWaits { get; } = Packages.SelectMany(package => package.GetExportedTypes())
@@ -29,15 +31,27 @@ public sealed class WaitTests(WaitCluster cluster) : IClassFixture<WaitCluster>
     [Fact]
     public void The_list_has_every_public_method_that_can_wait()
     {
-        string[] missing = [.. PublicWaits.Select(group => group.Key).Except(WaitList.Methods.Keys)];
+        string[] missing = [.. PublicWaits.Select(group => group.Key).Except(WaitList.Methods.Keys)
+            .Except(WaitList.ServerMethods.Keys)];
         Assert.True(missing.Length == 0, $"Enter {string.Join(", ", missing)} in Waits/WaitList.cs, whose remarks say how.");
+    }
+
+    /// <summary>It reads the sources, because a reference to the package would bring all of Aspire into this project.</summary>
+    [Fact]
+    public void The_package_for_Aspire_has_no_wait_to_list()
+    {
+        string[] files = Directory.GetFiles(Path.Combine(PublicApi.Repository(), "src/client/Quorate.Aspire.Hosting"), "*.cs");
+
+        Assert.NotEmpty(files);
+        Assert.DoesNotContain(files.SelectMany(File.ReadLines), line => !line.Contains(" Main(", StringComparison.Ordinal)
+            && Regex.IsMatch(line, @"Task|Async|CancellationToken|Hosted\w*Service|BackgroundService"));
     }
 
     [Fact]
     public void The_manual_names_every_method_that_the_call_timeout_does_not_end()
     {
         string page = File.ReadAllText(Path.Combine(PublicApi.Repository(), "docs/dotnet/waits.md"));
-        Assert.All(WaitList.Methods.Where(entry => entry.Value != Bound.CallTimeout),
+        Assert.All(WaitList.Methods.Concat(WaitList.ServerMethods).Where(entry => entry.Value != Bound.CallTimeout),
             entry => Assert.Contains(PublicWaits[entry.Key].First().Name switch
             {
                 string name when name.Contains("Acquire", StringComparison.Ordinal) => "`Acquire`",

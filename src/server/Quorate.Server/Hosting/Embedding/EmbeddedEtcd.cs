@@ -13,7 +13,7 @@ public sealed partial class EmbeddedEtcd : IHostedService, IAsyncDisposable, IDi
     private CancellationTokenSource _cancelled = new();
     private TaskCompletionSource _hostStarts = new();
     private Task<EtcdServer>? _starting;
-    private IReadOnlyList<string>? _clientUrls;
+    private TaskCompletionSource<IReadOnlyList<string>> _bound = new();
     private EtcdServer? _server;
 
     internal EmbeddedEtcd(EtcdServerOptions options, IHostApplicationLifetime lifetime, ILogger logger) =>
@@ -26,18 +26,30 @@ public sealed partial class EmbeddedEtcd : IHostedService, IAsyncDisposable, IDi
     /// <summary>
     /// The URLs under which clients reach the member. A host creates all its services before it starts the first, so the URLs
     /// can be read before the start. The member then binds its ports at once, and serves them when the host starts it.
+    /// With <c>Join</c>, it may first have to wait for DNS or a network route, to choose its address.
     /// </summary>
+    /// <exception cref="OperationCanceledException">The host began to stop during that wait.</exception>
     /// <exception cref="IOException">A port cannot be bound.</exception>
     public IReadOnlyList<string> ClientUrls
     {
         get
         {
             Task<EtcdServer> starting = BindPorts();
+            Task<IReadOnlyList<string>> bound = _bound.Task;
+            if (!bound.IsCompleted)
+            {
+                // The whole start must not be awaited here, because it waits for the host, which may be the caller.
+                Task.WaitAny([bound, starting], _lifetime.ApplicationStopping);
+            }
 
             // If no URLs were reported, the start has failed before it bound the ports, and GetResult throws its error.
-            return _clientUrls ?? starting.GetAwaiter().GetResult().ClientUrls;
+            return bound.IsCompleted ? bound.Result : starting.GetAwaiter().GetResult().ClientUrls;
         }
     }
+
+    /// <summary>Starts the member. Tests replace it, to delay the choice of the address.</summary>
+    internal Func<EtcdServerOptions, Func<IReadOnlyList<string>, Task>, CancellationToken, Task<EtcdServer>> Start { get; init; }
+        = EtcdServer.StartAsync;
 
     public async Task StartAsync(CancellationToken cancellationToken)
     {
@@ -46,7 +58,7 @@ public sealed partial class EmbeddedEtcd : IHostedService, IAsyncDisposable, IDi
             if (_cancelled.IsCancellationRequested || _starting is { IsFaulted: true })
             {
                 // An earlier start was stopped, cancelled or has failed. Forget it, so that BindPorts begins a new one.
-                (_cancelled, _hostStarts, _starting, _clientUrls) = (new(), new(), null, null);
+                (_cancelled, _hostStarts, _starting, _bound) = (new(), new(), null, new());
             }
         }
 
@@ -83,9 +95,9 @@ public sealed partial class EmbeddedEtcd : IHostedService, IAsyncDisposable, IDi
     {
         lock (_lock)
         {
-            return _starting ??= EtcdServer.StartAsync(_options, urls =>
+            return _starting ??= Start(_options, urls =>
             {
-                _clientUrls = urls;
+                _bound.TrySetResult(urls);
                 return _hostStarts.Task.WaitAsync(_cancelled.Token);
             }, _cancelled.Token);
         }
