@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Client.Watching;
 using Quorate.Protocol;
 
 namespace Quorate.Client;
@@ -8,7 +9,7 @@ namespace Quorate.Client;
 /// changes up to it (spec 02 §7.5), and its proxy reports nothing. With such servers, this class asks the cluster whether the
 /// cached range has changed.
 /// </summary>
-internal sealed class CacheProgressCheck(EtcdClient client, KeyRange range, WatchReader reader)
+internal sealed class CacheProgressCheck(EtcdClient client, KeyRange range, WatchReader reader, SharedWatchChannel channel)
 {
     private bool? _isTrusted;
 
@@ -20,7 +21,7 @@ internal sealed class CacheProgressCheck(EtcdClient client, KeyRange range, Watc
     {
         // A progress report counts only if its revision is later than the one at which the member confirmed this watch. An
         // earlier one may have been made for the other watches of the shared stream, before this watch existed.
-        if (reported > reader.ConfirmedAt && (_isTrusted ??= await AskMemberAsync(cancellation).ConfigureAwait(false)) == true)
+        if (reported > channel.ConfirmedAt && (_isTrusted ??= await AskMemberAsync(cancellation).ConfigureAwait(false)) == true)
         {
             return reported;
         }

@@ -299,14 +299,14 @@ public class EtcdCache : IAsyncDisposable
         // reports no progress to the other watches on its stream. The repeated events are ignored below. A watch with a stream of
         // its own affects no others, and so starts at the next revision.
         WatchOptions options = new() { StartRevision = Current.Revision + (isAlone ? 1 : 0) };
-        using var reader = new WatchReader(Client, EtcdClient.ToRequest(_range, options), ending.Token)
+        var channel = new SharedWatchChannel(Client.Watches, WatchPurpose.Cache,
+            isAlone ? StreamGroup.Isolated(isPermanent: true) : StreamGroup.Settled);
+        using var reader = new WatchReader(Client, EtcdClient.ToRequest(_range, options), ending.Token, channel)
         {
-            Group = isAlone ? StreamGroup.Isolated(isPermanent: true) : StreamGroup.Settled,
-            Purpose = WatchPurpose.Cache,
             EndsAfterInterruption = true,
             Interrupted = Interrupt,
         };
-        var progress = new CacheProgressCheck(Client, _range, reader);
+        var progress = new CacheProgressCheck(Client, _range, reader, channel);
         _reader = reader;
         try
         {

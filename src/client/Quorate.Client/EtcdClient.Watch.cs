@@ -107,10 +107,10 @@ public partial class EtcdClient
     private async IAsyncEnumerable<WatchBatch> WatchAsync(KeyRange range, WatchOptions options, bool follows,
         [EnumeratorCancellation] CancellationToken cancellation)
     {
-        using var reader = new WatchReader(this, ToRequest(range, options), cancellation)
+        var channel = new SharedWatchChannel(Watches, follows ? WatchPurpose.Lock : WatchPurpose.Events,
+            !follows && options.StartRevision > 0 ? StreamGroup.CatchingUp : StreamGroup.Settled);
+        using var reader = new WatchReader(this, ToRequest(range, options), cancellation, channel)
         {
-            Purpose = follows ? WatchPurpose.Lock : WatchPurpose.Events,
-            Group = !follows && options.StartRevision > 0 ? StreamGroup.CatchingUp : StreamGroup.Settled,
             StartLimit = follows ? null : StartLimit,
             Continuity = follows ? null : new WatchResumeCheck(this, range),
             EndsAfterInterruption = follows,

@@ -22,10 +22,10 @@ public class EtcdWatch : IAsyncEnumerable<WatchBatch>, IAsyncDisposable
     private EtcdWatch(EtcdClient client, KeyRange range, WatchOptions options, IReadOnlyList<EtcdPair>? present)
     {
         (Present, _withProgress) = (present ?? [], options.WithProgress);
-        _reader = new WatchReader(client, EtcdClient.ToRequest(range, options), _closing.Token)
+        var channel = new SharedWatchChannel(client.Watches, WatchPurpose.Events,
+            present is null && options.StartRevision > 0 ? StreamGroup.CatchingUp : StreamGroup.Settled);
+        _reader = new WatchReader(client, EtcdClient.ToRequest(range, options), _closing.Token, channel)
         {
-            Purpose = WatchPurpose.Events,
-            Group = present is null && options.StartRevision > 0 ? StreamGroup.CatchingUp : StreamGroup.Settled,
             Continuity = new WatchResumeCheck(client, range),
             StartLimit = client.StartLimit,
             ReportsCreation = true,

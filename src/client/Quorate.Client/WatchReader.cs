@@ -35,24 +35,15 @@ internal sealed class WatchReader : IDisposable
     private readonly WatchCreateRequest _wanted;
     private readonly CancellationToken _cancellation;
     private readonly Metadata _headers;
-    private readonly SemaphoreSlim _writing = new(1, 1);
-    private AsyncDuplexStreamingCall<WatchRequest, WatchResponse>? _stream;
-    private WatchSubscription? _subscription;
-    private IdleWatchProgress? _progress;
-    private SilentStreamCheck? _silence;
+    private readonly WatchChannel _channel;
     private WatchEndpointAndToken? _route;
     private long _next;
     private long _lastEvent;
-    private int _silentStreams;
     private int _failures;
     private int _refusals;
     private int _tokens;
     private int _isDisposed;
     private bool _isStarted;
-    private bool _needsFragments;
-
-    /// <summary>Whether the next response is the first of its stream.</summary>
-    private bool _isOpening;
 
     /// <summary>The endpoints at which the token was tried since the watch last ran; null if none has refused it.</summary>
     private HashSet<Endpoint>? _askedAboutToken;
@@ -68,8 +59,12 @@ internal sealed class WatchReader : IDisposable
     /// </summary>
     private long? _leaderlessSince;
 
+    /// <param name="channel">
+    /// Null for a plain stream of its own. Only a watch on a shared stream retries when a limit or a lack of memory refuses it.
+    /// </param>
     /// <param name="headers">Additional headers for the member; null for none.</param>
-    public WatchReader(EtcdClient client, WatchCreateRequest wanted, CancellationToken cancellation, Metadata? headers = null)
+    public WatchReader(EtcdClient client, WatchCreateRequest wanted, CancellationToken cancellation,
+        WatchChannel? channel = null, Metadata? headers = null)
     {
         // With this header, a member that loses its leader ends the stream. Without it, the watch would just receive nothing.
         _headers = [ClusterConnection.HasLeader];
@@ -79,6 +74,7 @@ internal sealed class WatchReader : IDisposable
         }
 
         (_client, _wanted, _cancellation, _next) = (client, wanted, cancellation, wanted.StartRevision);
+        _channel = channel ?? new OwnWatchChannel(client.Options.TimeProvider);
         _createdAt = client.Options.NetworkTime.GetTimestamp();
         ClientTelemetry.Watches.Add(1);
     }
@@ -89,29 +85,6 @@ internal sealed class WatchReader : IDisposable
     /// </summary>
     public bool ReportsCreation { get; set; }
 
-    /// <summary>
-    /// The watch shares a stream only with watches of the same purpose. Null, for proxies and tools, gives it its own stream,
-    /// with no read-ahead, and no retry when a limit or a lack of memory refuses it.
-    /// </summary>
-    public WatchPurpose? Purpose { get; init; }
-
-    /// <summary>
-    /// How often a watch without a <see cref="Purpose"/> requests a progress report by itself; null for never. It then resumes
-    /// at most two intervals in the past, however long it has been idle.
-    /// </summary>
-    public TimeSpan? ProgressInterval { get; init; }
-
-    /// <summary>The watches whose progress requests may stand in for this one's; null for none.</summary>
-    public ProgressGroup? ProgressGroup { get; init; }
-
-    /// <summary>
-    /// Whether a watch without a <see cref="Purpose"/> leaves a member that does not answer its requests. The caller must keep
-    /// reading, because a stream that is not read looks silent.
-    /// </summary>
-    public bool LeavesSilentMember { get; init; }
-
-    public StreamGroup Group { get; set; } = StreamGroup.Settled;
-
     /// <summary>The time limit for the start of the watch; null for no limit.</summary>
     public TimeSpan? StartLimit { get; init; }
 
@@ -119,8 +92,8 @@ internal sealed class WatchReader : IDisposable
     public bool NeedsLeader { get; init; }
 
     /// <summary>
-    /// Whether a watch without a <see cref="Purpose"/> uses a member without a leader until any member has one. It can then
-    /// start, and deliver the history, while the cluster has no quorum.
+    /// Whether a watch on its own stream uses a member without a leader until any member has one. It can then start,
+    /// and deliver the history, while the cluster has no quorum.
     /// </summary>
     public bool RunsWithoutLeader { get; init; }
 
@@ -154,9 +127,6 @@ internal sealed class WatchReader : IDisposable
     /// <summary>The endpoint of the latest stream, even if that has ended; null while an endpoint is being chosen.</summary>
     public Endpoint? Endpoint => _route?.Endpoint;
 
-    /// <inheritdoc cref="WatchSubscription.ConfirmedAt"/>
-    public long ConfirmedAt => _subscription?.ConfirmedAt ?? 0;
-
     private ClusterConnection Cluster => _client.Connection;
 
     private bool MayReopen => !(NeverResumes && _isStarted);
@@ -182,29 +152,29 @@ internal sealed class WatchReader : IDisposable
             Exception? cause = null;
             try
             {
-                AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = _stream ?? await OpenAsync().ConfigureAwait(false);
-                if (await MoveNextAsync(stream).ConfigureAwait(false))
-                {
-                    if (await HandleAsync(stream.ResponseStream.Current).ConfigureAwait(false) is { } response)
-                    {
-                        return response;
-                    }
-
-                    continue;
-                }
-
-                if (_subscription is { IsDisplaced: true } && !_route!.Connection.IsRetired)
+                bool hasResponse = await (_channel.IsOpen ? WithLimits(_channel.MoveNextAsync()) : new(OpenAsync()))
+                    .ConfigureAwait(false);
+                while (!hasResponse && _channel.DisplacedTo is { } group && !_route!.Connection.IsRetired)
                 {
                     // The client itself has moved the watch off its stream, so reopen it at the same member. If its reader had
                     // fallen behind (group CatchingUp), treat that as an interruption: behind a load balancer, the new stream may
                     // reach a restored cluster.
                     Close();
-                    if (EndsAfterInterruption && Group == StreamGroup.CatchingUp)
+                    if (EndsAfterInterruption && group == StreamGroup.CatchingUp)
                     {
                         Interrupt(refusal: null);
                     }
 
-                    await OpenAsync(_route, wasDisplaced: true).ConfigureAwait(false);
+                    hasResponse = await OpenAsync(_route, wasDisplaced: true).ConfigureAwait(false);
+                }
+
+                if (hasResponse)
+                {
+                    if (await HandleAsync(_channel.Current).ConfigureAwait(false) is { } response)
+                    {
+                        return response;
+                    }
+
                     continue;
                 }
             }
@@ -215,10 +185,9 @@ internal sealed class WatchReader : IDisposable
                 cause = error;
             }
 
-            if (_silence is { HasGivenUp: true })
+            if (_channel.HasGivenUp)
             {
                 cause = new TimeoutException("the member does not respond");
-                _silentStreams++;
             }
 
             _cancellation.ThrowIfCancellationRequested();
@@ -231,11 +200,7 @@ internal sealed class WatchReader : IDisposable
         _client.Describe(error, _wanted, Endpoint, StartTimeLeft <= TimeSpan.Zero && error.IsTransient ? StartLimit : null);
 
     /// <summary>Asks the member to report its progress. A member that is still sending old changes may not answer.</summary>
-    public Task RequestProgressAsync()
-    {
-        _progress?.NoteReaderRequest();
-        return SendProgressRequestAsync(wantsList: false);
-    }
+    public Task RequestProgressAsync() => _channel.RequestProgressAsync();
 
     /// <summary>
     /// Returns the revision up to which the watch is known to have no further event, also from the progress reports that the
@@ -245,7 +210,7 @@ internal sealed class WatchReader : IDisposable
     public long QuietUntil(long handled)
     {
         // Advance writes _lastEvent before _next, on which a list relies too. So this order sees each event that is covered.
-        long reached = Math.Max(_progress?.Reached?.Revision ?? 0, Volatile.Read(ref _next) - 1);
+        long reached = Math.Max(_channel.Reached?.Revision ?? 0, Volatile.Read(ref _next) - 1);
         return Volatile.Read(ref _lastEvent) <= handled ? reached : 0;
     }
 
@@ -253,54 +218,16 @@ internal sealed class WatchReader : IDisposable
     {
         if (Interlocked.Exchange(ref _isDisposed, 1) == 0)
         {
-            _progress?.Dispose();
-            _silence?.Dispose();
-            _stream?.Dispose();
+            _channel.Dispose();
             ClientTelemetry.Watches.Add(-1);
         }
     }
 
-    private Task SendProgressRequestAsync(bool wantsList)
-    {
-        WatchProgressRequest request = wantsList && _route is { } route
-            ? QuietWatches.CreateRequest(route.Connection.LocalPorts)
-            : new WatchProgressRequest();
-        _silence?.ExpectResponse(mayEnd: _progress is { IsSupported: true });
-        return SendAsync(new WatchRequest { ProgressRequest = request });
-    }
-
-    private void SendProbe()
-    {
-        if (_progress is { IsSupported: true })
-        {
-            _ = SendAsync(new WatchRequest { CreateRequest = SilentStreamCheck.ProbeFor(_wanted) });
-        }
-    }
-
-    private async Task SendAsync(WatchRequest request)
-    {
-        await _writing.WaitAsync(CancellationToken.None).ConfigureAwait(false);
-        try
-        {
-            if (_stream is { } stream)
-            {
-                await stream.SendAsync(request, _cancellation).ConfigureAwait(false);
-            }
-        }
-        catch (Exception error) when (error is RpcException or OperationCanceledException)
-        {
-            // The stream has ended. The caller sends another request later.
-        }
-        finally
-        {
-            _writing.Release();
-        }
-    }
-
-    private async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> OpenAsync()
+    /// <summary>Opens the watch at the next member, and waits for the first response.</summary>
+    private async Task<bool> OpenAsync()
     {
         _route = null;
-        if (WasInterrupted && Purpose is not null && StartTimeLeft is null)
+        if (WasInterrupted && _channel.IsShared && StartTimeLeft is null)
         {
             await _client.Watches.AwaitTurnAsync(_cancellation).ConfigureAwait(false);
         }
@@ -318,85 +245,36 @@ internal sealed class WatchReader : IDisposable
         return await OpenAsync(_route, wasDisplaced: false).ConfigureAwait(false);
     }
 
-    private async Task<AsyncDuplexStreamingCall<WatchRequest, WatchResponse>> OpenAsync(WatchEndpointAndToken route,
-        bool wasDisplaced)
+    private async Task<bool> OpenAsync(WatchEndpointAndToken route, bool wasDisplaced)
     {
-        WatchCreateRequest request = _wanted.Clone();
-        request.StartRevision = _next;
-        if (ProgressInterval is { } interval)
-        {
-            _progress ??= new IdleWatchProgress(interval, _client.Options.TimeProvider, ProgressGroup,
-                () => Volatile.Read(ref _next), SendProgressRequestAsync);
-            request.WatchId = _progress.Id;
-        }
-
-        _subscription = Purpose is not { } purpose ? null : new WatchSubscription(_client.Watches, route, purpose, _failures)
-        {
-            Group = route.Connection.ChoosesWatchIds ? StreamGroup.Isolated() : Group,
-            IsWaiting = !ReportsCreation,
-            WasDisplaced = wasDisplaced,
-            NeedsFragments = _needsFragments,
-        };
-        CallInvoker calls = _subscription is null ? route.Connection.Streams : route.Connection.Through(_subscription);
-
         // The headers are copied, because interceptors may add to them.
-        AsyncDuplexStreamingCall<WatchRequest, WatchResponse> Open() =>
-            new Watch.WatchClient(_client.WithNamespace(calls)).Watch(route.Options.WithHeaders([.. route.Options.Headers!]));
-        AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = null!;
-        if (LeavesSilentMember)
+        await _channel.OpenAsync(new WatchAttempt(route, _wanted, () => Volatile.Read(ref _next),
+            calls => new Watch.WatchClient(_client.WithNamespace(calls))
+                .Watch(route.Options.WithHeaders([.. route.Options.Headers!])),
+            _failures, IsWaiting: !ReportsCreation, wasDisplaced), _cancellation).ConfigureAwait(false);
+        ValueTask<bool> first = _channel.MoveNextAsync();
+        if (Cluster.TokenStalls.MayStall(route.Token))
         {
-            _silence = new(route.Endpoint, _client.Options.TimeProvider, _silentStreams, SendProbe, end: () => stream.Dispose());
-            stream = ResponseActivityMonitor.Observe(Open, _silence.Heard);
-            _silence.ExpectResponse(mayEnd: true);
-        }
-        else
-        {
-            stream = Open();
+            first = new(Cluster.TokenStalls.AwaitAsync(first.AsTask(), route.Endpoint, route.Token));
         }
 
-        try
-        {
-            await stream.SendAsync(new WatchRequest { CreateRequest = request }, _cancellation).ConfigureAwait(false);
-            _isOpening = true;
-            return _stream = stream;
-        }
-        catch
-        {
-            stream.Dispose();
-            throw;
-        }
+        return await WithLimits(first).ConfigureAwait(false);
     }
 
     /// <summary>
-    /// Reads the next response. A stream at a member without a leader is ended once any member has one. Even at the same member
-    /// the watch then needs a new stream, because this one would not show the next loss of the leader.
+    /// Limits the wait for a response. A stream at a member without a leader is ended once any member has one. Even at the same
+    /// member the watch then needs a new stream, because this one would not show the next loss of the leader.
     /// </summary>
     /// <exception cref="TimeoutException">A member accepted the connection but did not start the watch in time.</exception>
-    private ValueTask<bool> MoveNextAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream)
-    {
-        if (_isStarted && !_isOpening && _leaderlessSince is null && stream.ResponseStream is WatchSubscription direct)
-        {
-            // None of the limits below applies to a running watch, so it needs no task.
-            return direct.NextAsync();
-        }
-
-        // The stream was opened with the cancellation token, so it ends with it. Passing the token again would only cost time.
-        Task<bool> next = stream.ResponseStream.MoveNext(CancellationToken.None);
-        if (_isOpening && Cluster.TokenStalls.MayStall(_route!.Token))
-        {
-            next = Cluster.TokenStalls.AwaitAsync(next, _route.Endpoint, _route.Token);
-        }
-
-        _isOpening = false;
-        return new(_leaderlessSince is null && (next.IsCompleted || StartTimeLeft is null) ? next : LimitAsync(next));
-    }
+    private ValueTask<bool> WithLimits(ValueTask<bool> next) =>
+        _leaderlessSince is null && (next.IsCompleted || StartTimeLeft is null) ? next : new(LimitAsync(next.AsTask()));
 
     private async Task<bool> LimitAsync(Task<bool> next)
     {
         TimeProvider time = _client.Options.NetworkTime;
         TimeSpan step = Endpoint.Patience / 2;
         while (_leaderlessSince is { } since ? time.GetElapsedTime(since) < step || !Cluster.Endpoints.PollReady()
-            : StartTimeLeft > TimeSpan.Zero || _subscription?.Stream is { IsCreating: true })
+            : StartTimeLeft > TimeSpan.Zero || _channel.IsCreating)
         {
             // Timers round down to milliseconds, so a shorter wait would spin.
             TimeSpan wait = StartTimeLeft is { Ticks: > 0 } left
@@ -415,21 +293,9 @@ internal sealed class WatchReader : IDisposable
     /// <summary>Updates the resume position from a response. Returns what to pass to the caller; null to keep reading.</summary>
     private async ValueTask<WatchResponse?> HandleAsync(WatchResponse response)
     {
-        _silence?.Heard();
-        bool answersProbe = _progress is { IsSupported: true } && response is { Created: true, Canceled: true };
-        if (answersProbe || !response.Created)
-        {
-            _silentStreams = 0;
-        }
-
-        if (answersProbe || _progress?.TryTake(response) == true)
+        if (_channel.TryTake(response))
         {
             return null;
-        }
-
-        if (_progress is not null && response.WatchId == _progress.Id)
-        {
-            response.WatchId = _wanted.WatchId;
         }
 
         if (response.Canceled)
@@ -457,7 +323,7 @@ internal sealed class WatchReader : IDisposable
         {
             // A progress report for a whole shared stream may not apply to this watch. WatchProgressTracker decides whether it
             // does, and Close then advances _next.
-            if (Purpose is null || response.WatchId != SharedWatchStream.AllWatches)
+            if (!_channel.IsShared || response.WatchId != SharedWatchStream.AllWatches)
             {
                 Advance(response);
             }
@@ -547,7 +413,7 @@ internal sealed class WatchReader : IDisposable
     /// </summary>
     private async Task<bool> TryOutlastAsync(EtcdException refusal)
     {
-        if (Purpose is null || !refusal.Is(ErrorTraits.Shortage))
+        if (!_channel.IsShared || !refusal.Is(ErrorTraits.Shortage))
         {
             return false;
         }
@@ -669,18 +535,11 @@ internal sealed class WatchReader : IDisposable
 
     private void Close()
     {
-        if ((_subscription?.Reached ?? _progress?.Reached) is { } header)
+        if (_channel.Reached is { } header)
         {
             Advance(new WatchResponse { Header = header });
         }
 
-        _progress?.ForgetStream();
-        _silence?.Dispose();
-        _silence = null;
-
-        // After a failure, the watch tries without fragments, because building them may be what has silenced the member.
-        _needsFragments = _subscription is { IsDisplaced: true, NeedsFragments: true };
-        _stream?.Dispose();
-        (Group, _stream, _subscription) = (_subscription?.Group ?? Group, null, null);
+        _channel.Close();
     }
 }

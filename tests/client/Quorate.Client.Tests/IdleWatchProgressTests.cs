@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Quorate.Client.Watching;
 using Quorate.Protocol;
 
 namespace Quorate.Client.Tests;
@@ -18,10 +19,8 @@ public sealed class IdleWatchProgressTests
         var member = new Member(answers.Split(' '));
         await using FakeServer server = await FakeServer.StartAsync(member);
         await using EtcdClient client = Patient.Client(server.Endpoint);
-        using var reader = new WatchReader(client, new WatchCreateRequest(), TestContext.Current.CancellationToken)
-        {
-            ProgressInterval = TimeSpan.FromMilliseconds(5),
-        };
+        using var reader = new WatchReader(client, new WatchCreateRequest(), TestContext.Current.CancellationToken,
+            new OwnWatchChannel(TimeProvider.System, interval: TimeSpan.FromMilliseconds(5)));
 
         for (WatchResponse response; !(response = await reader.ReadAsync()).Canceled;)
         {

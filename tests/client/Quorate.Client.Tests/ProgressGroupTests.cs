@@ -108,12 +108,8 @@ public sealed class ProgressGroupTests : IAsyncLifetime
     /// <summary>Starts a watch, and waits until its reader has the confirmation.</summary>
     private async Task<MemberStream> WatchAsync()
     {
-        var reader = new WatchReader(_client, new() { StartRevision = Start }, _ending.Token)
-        {
-            ProgressInterval = s_interval,
-            ProgressGroup = _group,
-            ReportsCreation = true,
-        };
+        var channel = new OwnWatchChannel(_client.Options.TimeProvider, s_interval, _group);
+        var reader = new WatchReader(_client, new() { StartRevision = Start }, _ending.Token, channel) { ReportsCreation = true };
         _readers.Add(reader);
         await reader.ReadAsync();
         return await _member.Streams.Reader.ReadAsync(_ending.Token);

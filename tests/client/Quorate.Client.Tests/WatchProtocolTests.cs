@@ -333,9 +333,8 @@ public sealed class WatchProtocolTests : IAsyncLifetime
         _client = new EtcdClient(patient.Options with { ConnectTimeout = TimeSpan.FromSeconds(10) });
         (DrivenWatches.Stream stream, EtcdWatch running) = await OpenAsync();
         var turnedAway = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        using var late = new WatchReader(_client, new(), default)
+        using var late = new WatchReader(_client, new(), default, Shared(WatchPurpose.Events))
         {
-            Purpose = WatchPurpose.Events,
             Interrupted = _ => turnedAway.SetResult(),
         };
         await Task.WhenAny(late.ReadAsync(), turnedAway.Task);
@@ -347,7 +346,7 @@ public sealed class WatchProtocolTests : IAsyncLifetime
     [Fact]
     public async Task The_stream_of_a_cache_asks_for_one_watch_between_its_checks()
     {
-        using var cache = new WatchReader(_client, new(), default) { Purpose = WatchPurpose.Cache, ReportsCreation = true };
+        using var cache = new WatchReader(_client, new(), default, Shared(WatchPurpose.Cache)) { ReportsCreation = true };
         Task created = cache.ReadAsync();
         DrivenWatches.Stream stream = await _watches.NextAsync();
         await Task.WhenAll(created, stream.AcceptAsync(10));
@@ -374,7 +373,7 @@ public sealed class WatchProtocolTests : IAsyncLifetime
         await stream.SendAsync(new() { WatchId = -1 }, 21);
         Assert.Equal(21, (await second.ReadAsync()).Header.Revision);
 
-        WatchReader NewReader() => new(_client, new(), default) { Purpose = WatchPurpose.Cache, ReportsCreation = true };
+        WatchReader NewReader() => new(_client, new(), default, Shared(WatchPurpose.Cache)) { ReportsCreation = true };
     }
 
     [Fact]
@@ -391,6 +390,8 @@ public sealed class WatchProtocolTests : IAsyncLifetime
         await free.PutAsync((await free.AcceptAsync(11)).WatchId, "first", 11);
         Assert.Equal(11, (await first).Revision);
     }
+
+    private SharedWatchChannel Shared(WatchPurpose purpose) => new(_client.Watches, purpose, StreamGroup.Settled);
 
     private Task<EtcdWatch> StartAsync(string prefix, long revision = 0) =>
         _client.StartWatchAsync(KeyRange.Prefix(prefix), new WatchOptions { StartRevision = revision });

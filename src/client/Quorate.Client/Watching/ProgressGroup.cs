@@ -13,7 +13,7 @@ internal sealed class ProgressGroup(TimeProvider time)
     public static readonly TimeSpan ListSpacing = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<long, (IdleWatchProgress Watch, Listing Listing)> _watches = [];
+    private readonly Dictionary<long, (OwnWatchChannel Watch, Listing Listing)> _watches = [];
     private long _spacedAt;
 
     /// <summary>How a watch has last been listed since it was due.</summary>
@@ -33,7 +33,7 @@ internal sealed class ProgressGroup(TimeProvider time)
     /// Adds a watch, and returns the id that it must use at members. Ids are random, so that no other watch in a list, such as
     /// one that the proxy has opened for a client to catch up, can be mistaken for it.
     /// </summary>
-    public long Add(IdleWatchProgress watch)
+    public long Add(OwnWatchChannel watch)
     {
         long id = Random.Shared.NextInt64(int.MaxValue, long.MaxValue);
         lock (_lock)
@@ -57,7 +57,7 @@ internal sealed class ProgressGroup(TimeProvider time)
     {
         lock (_lock)
         {
-            if (!_watches.TryGetValue(id, out (IdleWatchProgress Watch, Listing Listing) due))
+            if (!_watches.TryGetValue(id, out (OwnWatchChannel Watch, Listing Listing) due))
             {
                 return false;
             }
@@ -74,7 +74,7 @@ internal sealed class ProgressGroup(TimeProvider time)
         }
     }
 
-    public void Receive(WatchResponse response, IdleWatchProgress asker)
+    public void Receive(WatchResponse response, OwnWatchChannel asker)
     {
         QuietWatchList list = QuietWatches.ListOf(response);
         lock (_lock)

@@ -1,4 +1,5 @@
 using Quorate.Client;
+using Quorate.Client.Watching;
 using Quorate.CommandLine;
 using Quorate.Protocol;
 
@@ -27,11 +28,11 @@ internal sealed class WatchGroup(EtcdClient client) : IAsyncDisposable
     /// </param>
     public Task AddAsync(WatchCreateRequest request, Func<WatchResponse, Task<int>> handle)
     {
-        var reader = new WatchReader(client, request, _closing.Token)
+        var channel = new OwnWatchChannel(client.Options.TimeProvider, interval: TimeSpan.FromSeconds(2));
+        var reader = new WatchReader(client, request, _closing.Token, channel)
         {
             NeedsLeader = true,
             ReportsCreation = true,
-            ProgressInterval = TimeSpan.FromSeconds(2),
         };
         _readers.Add(reader);
         var created = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -48,7 +48,7 @@ internal static class LiveChangeReader
         KeyRange range = keys ?? live.Range;
         var create = new WatchCreateRequest { Key = range.Key, RangeEnd = range.End, StartRevision = first };
         create.Fragment = true;
-        create.WatchId = IdleWatchProgress.WatchId;
+        create.WatchId = OwnWatchChannel.WatchId;
         using var watch = new WatchReader(live.Client, create, cancellation)
         {
             NeverResumes = true,
@@ -68,7 +68,7 @@ internal static class LiveChangeReader
 
             if (response.Created)
             {
-                isAtProxy = response.WatchId != IdleWatchProgress.WatchId;
+                isAtProxy = response.WatchId != OwnWatchChannel.WatchId;
                 continue;
             }
 

@@ -58,13 +58,11 @@ internal sealed class SharedWatch
     {
         (_metrics, _time, _ended, _delivered) = (metrics, time, ended, request.StartRevision - 1);
         _memory = new ResponseMemory(first.Account, _ending.Token);
-        _reader = new WatchReader(first.Client, request, _memory.Token, first.Headers)
+        var channel = new OwnWatchChannel(first.Client.Options.TimeProvider, interval: TimeSpan.FromSeconds(4), progress)
         {
-            RunsWithoutLeader = true,
-            ProgressInterval = TimeSpan.FromSeconds(4),
-            ProgressGroup = progress,
             LeavesSilentMember = true,
         };
+        _reader = new WatchReader(first.Client, request, _memory.Token, channel, first.Headers) { RunsWithoutLeader = true };
     }
 
     /// <summary>

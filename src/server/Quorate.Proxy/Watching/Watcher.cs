@@ -1,5 +1,6 @@
 using Quorate.Client;
 using Quorate.Client.Connections;
+using Quorate.Client.Watching;
 using Quorate.Protocol;
 using Quorate.Protocol.KeyValues;
 using Quorate.Proxy.Api;
@@ -236,10 +237,10 @@ internal sealed class Watcher
     {
         WatchCreateRequest request = SharedWatches.Comparable(_request);
         request.StartRevision = Next;
-        using var reader = new WatchReader(_stream.Client, request, memory.Token, _stream.Headers)
+        var channel = new OwnWatchChannel(_stream.Client.Options.TimeProvider) { LeavesSilentMember = true };
+        using var reader = new WatchReader(_stream.Client, request, memory.Token, channel, _stream.Headers)
         {
             ReportsCreation = true,
-            LeavesSilentMember = true,
             RunsWithoutLeader = !RequireLeaderEnforcer.IsRequiredBy(_stream.Headers),
         };
         using var caughtUp = CancellationTokenSource.CreateLinkedTokenSource(memory.Token);
