@@ -188,6 +188,12 @@ public sealed class WatchFairnessTests : IDisposable
         Assert.InRange(_budget.Used, Size, Size + 1000);
 
         Assert.Equal([2], Revisions(Read(second)));
+
+        // Meanwhile the member ignores a progress request, but answers the probe by which a client tells that it lives.
+        second.RequestProgress();
+        Assert.True(second.WaitForRoomAsync(default).IsCompleted);
+        second.Refuse("probe");
+        Assert.Equal("probe", second.TryRead()!.CancelReason);
         Assert.Null(first.TryRead());
         Assert.Equal([3], Revisions(Read(second)));
     }

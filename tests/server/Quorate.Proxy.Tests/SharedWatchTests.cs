@@ -3,6 +3,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using Quorate.Client;
+using Quorate.Client.Receiving;
 using Quorate.Client.Watching;
 using Quorate.Fairness;
 using Quorate.Protocol;
@@ -36,6 +37,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
 
     /// <summary>The clock of the proxy's client for the member, by which shared watches request progress.</summary>
     private readonly FakeTimeProvider _clientTime = new();
+    private FullMemory? _memory;
     private CatchUpSlots _slots = null!;
     private FakeServer _server = null!;
     private EtcdClient _client = null!;
@@ -50,6 +52,7 @@ public sealed class SharedWatchTests : IAsyncLifetime
             Endpoints = [_server.Endpoint],
             TimeProvider = _clientTime,
             Interceptors = [_upstream],
+            FindResponseBudget = () => _memory,
         });
         _slots = new CatchUpSlots(Slots, _time);
         var shared = new SharedWatches(new ProxyMetrics()) { Slots = _slots, Time = _time };
@@ -427,6 +430,30 @@ public sealed class SharedWatchTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task A_member_is_not_silent_while_its_response_waits_for_the_memory_of_the_proxy()
+    {
+        _memory = new FullMemory();
+        MemberStream shared = await JoinAsync(id: 1, echoesId: true);
+        await shared.Responses.WriteAsync(Change(3, size: 20_000));
+        CancellationToken call = await _memory.Waiting.Task.WaitAsync(_ending.Token);
+        _clientTime.Advance(SilentStreamCheck.Step);
+        Assert.True(await shared.Requests.MoveNext(_ending.Token));
+
+        for (int step = 0; step < 30; step++)
+        {
+            _clientTime.Advance(SilentStreamCheck.Step);
+        }
+
+        Assert.False(call.IsCancellationRequested);
+        _memory.Room.SetResult();
+        await ExpectChangeAsync(3);
+
+        // Once the proxy reads again, silence counts.
+        int opened = _upstream.Streams;
+        await PassTimeAsync(SilentStreamCheck.Step, until: () => _upstream.Streams > opened);
+    }
+
+    [Fact]
     public async Task The_refusal_of_a_probe_does_not_end_the_watch()
     {
         MemberStream shared = await JoinAsync(id: 1, echoesId: true);
@@ -577,6 +604,25 @@ public sealed class SharedWatchTests : IAsyncLifetime
 
     private sealed record MemberStream(IAsyncStreamReader<WatchRequest> Requests, ResponseWriter Responses, Task Closed,
         bool RequiresLeader);
+
+    /// <summary>Leaves a large response unread until there is room, as the proxy's budget does.</summary>
+    private sealed class FullMemory : IResponseBudget
+    {
+        public TaskCompletionSource<CancellationToken> Waiting { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public TaskCompletionSource Room { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+        public void NoteLargeMessage()
+        {
+        }
+
+        public async Task<byte[]?> TryReceiveAsync(Stream body, int size, CancellationToken cancellation)
+        {
+            Waiting.SetResult(cancellation);
+            await Room.Task.WaitAsync(cancellation);
+            return null;
+        }
+    }
 
     private sealed class ResponseWriter(IServerStreamWriter<WatchResponse> stream, Task closed)
     {

@@ -37,10 +37,7 @@ internal sealed class OwnWatchChannel(TimeProvider time, TimeSpan? interval = nu
     /// <summary>The watch's id at members. In a group, it is unique instead of <see cref="WatchId"/>.</summary>
     private long _id;
 
-    /// <summary>
-    /// Whether the watch leaves a member that does not answer its requests. The caller must keep reading, because a stream that
-    /// is not read looks silent.
-    /// </summary>
+    /// <summary>Whether the watch leaves a member that does not answer its requests.</summary>
     public bool LeavesSilentMember { get; init; }
 
     public override ResponseHeader? Reached => Later(_reported, _listed);
@@ -125,7 +122,8 @@ internal sealed class OwnWatchChannel(TimeProvider time, TimeSpan? interval = nu
 
         AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call = null!;
         _silence = new(attempt.Route.Endpoint, time, _silentStreams, SendProbe, end: () => call.Dispose());
-        call = ResponseActivityMonitor.Observe(() => attempt.Call(attempt.Route.Connection.Streams), _silence.Heard);
+        call = ResponseActivityMonitor.Observe(() => attempt.Call(attempt.Route.Connection.Streams), _silence.Heard,
+            _silence.NoteReading);
         _silence.ExpectResponse(mayEnd: true);
         return call;
     }

@@ -13,6 +13,7 @@ namespace Quorate.Client.Watching;
 /// (spec 02 §7.5). So at first only the connection is checked, on which any byte shows that the member lives. A load balancer
 /// keeps the connection alive when the member behind it hangs, so the stream then gets a probe, and is given up if it stays
 /// silent. The time is counted in steps and not read from a clock, so that a pause of this process is not taken for silence.
+/// Nor is the time in which this process does not read the stream, as when a response waits for room in the proxy's memory.
 /// </remarks>
 internal sealed class SilentStreamCheck : IDisposable
 {
@@ -29,6 +30,7 @@ internal sealed class SilentStreamCheck : IDisposable
     private readonly Action _probe;
     private readonly Action _end;
     private volatile bool _isDue;
+    private volatile bool _isUnread;
     private bool _mayEnd;
     private bool _isDisposed;
     private int _steps;
@@ -82,6 +84,9 @@ internal sealed class SilentStreamCheck : IDisposable
     /// <summary>Records that bytes have arrived on the stream.</summary>
     public void Heard() => _isDue = false;
 
+    /// <summary>Records whether a read of the stream is waiting for bytes.</summary>
+    public void NoteReading(bool isReading) => _isUnread = !isReading;
+
     public void Dispose()
     {
         lock (_lock)
@@ -101,7 +106,7 @@ internal sealed class SilentStreamCheck : IDisposable
                 return;
             }
 
-            steps = _mayEnd ? ++_steps : 0;
+            steps = _mayEnd && !_isUnread ? ++_steps : 0;
             _timer.Change(Step, Timeout.InfiniteTimeSpan);
         }
 
