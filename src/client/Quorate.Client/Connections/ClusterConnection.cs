@@ -1,5 +1,3 @@
-using System.Runtime.CompilerServices;
-using Google.Protobuf;
 using Grpc.Core;
 using Quorate.Client.Namespacing;
 using Quorate.Client.Telemetry;
@@ -9,35 +7,10 @@ using Metadata = Grpc.Core.Metadata;
 namespace Quorate.Client.Connections;
 
 /// <summary>
-/// The state that a client shares with the clients that <c>InNamespace</c> creates from it: the endpoints and the token. It also
-/// decides which calls are repeated after a failure. A call may be repeated if it found no connection, if a member refused it
-/// before doing anything, or if its caller has declared it safe to repeat (<c>isRead</c>). Any other call may already have had an
-/// effect.
+/// The state that a client shares with the clients that <c>InNamespace</c> creates from it: the endpoints and the token.
 /// </summary>
-/// <remarks>
-/// An ordinary write that a member may have accepted is never repeated, because a timeout or a lost connection says nothing about
-/// its fate: it may be in the Raft log and be applied later. A second copy could then be applied too, and overwrite what another
-/// client wrote in between. The caller gets <c>EtcdException.MayHaveHappened</c> instead, and decides.
-/// </remarks>
 internal class ClusterConnection : IAsyncDisposable
 {
-    private const string DeadlineText = "context deadline exceeded";
-    private const int MaxRefusals = 32;
-    private const int MostTokens = 3;
-
-    /// <summary>
-    /// The most times that a call is repeated because users or roles changed while it was in flight. The limit is high, because
-    /// while an administrator adds many users, every attempt may coincide with another change.
-    /// </summary>
-    private const int MostAuthChanges = 50;
-
-    /// <summary>
-    /// When a member has no leader, a call waits at most this long for the check of the other endpoints before it tries again.
-    /// </summary>
-    private static readonly TimeSpan s_searchPause = TimeSpan.FromMilliseconds(250);
-
-    private static readonly TimeSpan s_timerSlack = TimeSpan.FromMilliseconds(100);
-
     /// <summary>The time limit for logins and for refreshing the member list, if the options have no call timeout.</summary>
     private static readonly TimeSpan s_ownCallTimeout = TimeSpan.FromSeconds(5);
 
@@ -47,6 +20,7 @@ internal class ClusterConnection : IAsyncDisposable
     private readonly SemaphoreSlim _authenticating = new(1, 1);
     private readonly CancellationTokenSource _closing = new();
     private readonly MemberFollower? _ownFollower;
+    private readonly UnaryCallRetrier _calls;
     private string? _token;
     private string? _found;
     private long _seenRevision;
@@ -61,6 +35,7 @@ internal class ClusterConnection : IAsyncDisposable
             _ownFollower = new MemberFollower(this, _closing.Token);
         }
 
+        _calls = new UnaryCallRetrier(this, _ownFollower);
         Endpoints = new EndpointPool(options, Log, follower: options.FollowsMembers ? Follower : null);
         Errors = new ErrorDescriber(options, Endpoints);
         TokenStalls = new TokenStallCheck(this, _closing.Token);
@@ -124,7 +99,7 @@ internal class ClusterConnection : IAsyncDisposable
     public Task<TAnswer> CallAsync<TRequest, TAnswer>(TRequest request,
         Func<CallInvoker, CallOptions, TRequest, AsyncUnaryCall<TAnswer>> call, bool isRead, TimeSpan? timeout,
         CancellationToken cancellation, KeyNamespace? keys = null) =>
-        RetryAsync(request, call, isRead, needsToken: true, new Deadline(Options, timeout), keys, cancellation).AsTask();
+        _calls.RunAsync(request, call, isRead, needsToken: true, new Deadline(Options, timeout), keys, cancellation).AsTask();
 
     /// <summary>Opens a stream. It also returns the endpoint, so that the caller can report a failure of the stream.</summary>
     /// <param name="limit">How long to wait for a ready connection; null for the call timeout.</param>
@@ -161,23 +136,6 @@ internal class ClusterConnection : IAsyncDisposable
         _ownFollower?.Start();
         return (endpoint, options);
     }
-
-    /// <summary>
-    /// Whether a call that is safe to repeat may have another attempt. It normally gets two for each endpoint. It gets more if
-    /// its HTTP/2 stream was refused, because .NET opens many streams on a new connection before it knows the member's limit. A
-    /// call that a learner or a diverged member has turned away may continue for as long as another member may still become
-    /// ready.
-    /// </summary>
-    public bool HasAttemptsLeft(RpcException error, int attempt, Deadline deadline) =>
-        attempt < (2 * Endpoints.Count) + (CallFailure.IsRefusedStream(error) ? MaxRefusals : 0)
-        || (error.Is(ErrorTraits.TurnedAway) && Endpoints.HasCandidate(deadline));
-
-    /// <summary>
-    /// Pauses before a retry. There is no pause while the call has made fewer attempts than there are endpoints, so that it moves
-    /// to the next member at once.
-    /// </summary>
-    public Task PauseAsync(int attempts, Deadline deadline, CancellationToken cancellation) =>
-        attempts < Endpoints.Count ? Task.CompletedTask : Task.Delay(deadline.RetryPause, Options.NetworkTime, cancellation);
 
     /// <summary>
     /// Records the revision of a response. Returns false if an earlier response had a higher one, which means that this one shows
@@ -286,7 +244,7 @@ internal class ClusterConnection : IAsyncDisposable
             if (Volatile.Read(ref _token) is null)
             {
                 var request = new AuthenticateRequest { Name = Options.User, Password = Options.Password ?? "" };
-                AuthenticateResponse response = await RetryAsync(request, static (calls, options, it) =>
+                AuthenticateResponse response = await _calls.RunAsync(request, static (calls, options, it) =>
                     new Auth.AuthClient(calls).AuthenticateAsync(it, options), isRead: true, needsToken: false,
                     deadline, keys: null, cancellation).ConfigureAwait(false);
                 Volatile.Write(ref _token, response.Token);
@@ -350,201 +308,6 @@ internal class ClusterConnection : IAsyncDisposable
         await (_ownFollower?.FinishAsync() ?? Task.CompletedTask).ConfigureAwait(false);
         _closing.Cancel();
         Endpoints.Dispose();
-    }
-
-    /// <summary>
-    /// Returns a put or a transaction as the member received it, with the namespace's prefix on its keys, so that its size can be
-    /// compared with the size in an error. Returns null for other requests.
-    /// </summary>
-    private static IMessage? AsSent(object? request, KeyNamespace? keys) => request switch
-    {
-        PutRequest put => keys?.Enter(put) ?? put,
-        TxnRequest txn => keys?.Enter(txn) ?? txn,
-        _ => null,
-    };
-
-    private static int MostTokensFor(RpcException error) =>
-        ErrorTable.KindOf(error.Status.Detail) == EtcdErrorKind.AuthOldRevision ? MostAuthChanges : MostTokens;
-
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<TAnswer> RetryAsync<TRequest, TAnswer>(TRequest request,
-        Func<CallInvoker, CallOptions, TRequest, AsyncUnaryCall<TAnswer>> call, bool isRead, bool needsToken, Deadline deadline,
-        KeyNamespace? keys, CancellationToken cancellation)
-    {
-        int staleTokens = 0;
-        Task? search = null;
-        for (int attempt = 1; ;)
-        {
-            Endpoint? endpoint = null;
-            string? token = null;
-            bool asksForLeader = false;
-            try
-            {
-                if (needsToken)
-                {
-                    await AuthenticateAsync(deadline.Left, cancellation).ConfigureAwait(false);
-                    token = Volatile.Read(ref _token);
-                }
-
-                endpoint = await Endpoints.NextAsync(deadline, cancellation).ConfigureAwait(false);
-                MemberConnection connection = endpoint.Connection;
-                if (!connection.TryHold())
-                {
-                    continue;
-                }
-
-                try
-                {
-                    // With several endpoints, ask the member to refuse the call if it has no leader, because another member could
-                    // serve it. If the search for a better endpoint has ended and the chosen one is still not ready, let the call
-                    // wait at the member instead: an election may end in time.
-                    bool hasChoice = search is not { IsCompleted: true } || endpoint.State == EndpointState.Ready;
-                    RequireLeaderInvoker? asking = Endpoints.Count > 1 && hasChoice ? new(connection.Calls) : null;
-                    AsyncUnaryCall<TAnswer> started = call(NamespaceInterceptor.Apply(keys, asking ?? connection.Calls),
-                        ToOptions(token, deadline.ToUtc(), cancellation), request);
-                    asksForLeader = asking is { NeedsLeader: true };
-                    await ((Task)started.ResponseAsync).WaitAsync(Endpoint.Patience, Options.NetworkTime, CancellationToken.None)
-                        .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                    TAnswer answer = await (started.ResponseAsync.IsCompleted ? started.ResponseAsync
-                        : AwaitLateAsync(started, endpoint, connection, token, isRead, asksForLeader, deadline))
-                        .ConfigureAwait(false);
-                    if (asksForLeader)
-                    {
-                        endpoint.Succeeded();
-                    }
-
-                    if (needsToken)
-                    {
-                        _ownFollower?.Start();
-                        NoteMembersIn(answer);
-                    }
-
-                    return answer;
-                }
-                finally
-                {
-                    connection.Release();
-                }
-            }
-            catch (RpcException error) when (asksForLeader && EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NoLeader)
-            {
-                // Check the other endpoints, but wait only briefly for the result. The next attempt may then come back to this
-                // member, which may have a leader by then.
-                endpoint!.Degrade(error.Status.Detail);
-                search ??= Endpoints.CheckOthersAsync(endpoint);
-                await search.WaitAsync(s_searchPause, Options.NetworkTime, cancellation)
-                    .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-                cancellation.ThrowIfCancellationRequested();
-            }
-            catch (RpcException error) when (needsToken && staleTokens < MostTokensFor(error)
-                && TryReauthenticate(error.Status.Detail, token) && !deadline.HasPassed)
-            {
-                staleTokens++;
-            }
-            catch (RpcException error) when (!cancellation.IsCancellationRequested && !deadline.HasPassed
-                && MayRetry(error, isRead, attempt + (endpoint is null ? Endpoints.Count - 1 : 0), deadline))
-            {
-                Log.CallRepeated(error.Status.Detail);
-                endpoint?.Degrade(CallFailure.Reason(error));
-
-                // Without an endpoint, the pool has already tried to connect to all of them, which counts as one attempt at each.
-                attempt += endpoint is null ? Endpoints.Count : 1;
-                await PauseAsync(attempt - 1, deadline, cancellation).ConfigureAwait(false);
-            }
-            catch (RpcException error)
-            {
-                endpoint?.CheckIfQuiet();
-                cancellation.ThrowIfCancellationRequested();
-                throw await ExplainAsync(error, request, call, isRead, deadline, keys, endpoint).ConfigureAwait(false);
-            }
-        }
-    }
-
-    /// <summary>Returns the exception for a call whose last attempt has failed.</summary>
-    private async Task<EtcdException> ExplainAsync<TRequest, TAnswer>(RpcException error, TRequest request,
-        Func<CallInvoker, CallOptions, TRequest, AsyncUnaryCall<TAnswer>> call, bool isRead, Deadline deadline,
-        KeyNamespace? keys, Endpoint? endpoint)
-    {
-        if (endpoint is null && ClientTelemetry.IsObserved)
-        {
-            await UnsentCallRecorder.RecordAsync(Endpoints.FirstUri, error, request, call).ConfigureAwait(false);
-        }
-
-        bool isLate = deadline.HasPassed;
-        EtcdException failure = isLate
-            ? new EtcdException(StatusCode.DeadlineExceeded, DeadlineText, error)
-            {
-                MayHaveHappened = !isRead && !CallFailure.FoundNoConnection(error),
-            }
-            : CallFailure.Explain(error, isRead, AsSent(request, keys));
-        if (Options.KeepsEtcdTexts)
-        {
-            return failure;
-        }
-
-        // gRPC's timer, and the member's, can end the call a moment before this deadline.
-        isLate |= error.StatusCode == StatusCode.DeadlineExceeded && deadline.Left < s_timerSlack;
-        return Errors.Describe(failure, request as IMessage, keys, endpoint, isLate ? deadline.Limit : null);
-    }
-
-    /// <summary>
-    /// Waits for a response that is late, and meanwhile checks the health of the endpoint. A read is abandoned, so that it can be
-    /// retried elsewhere, if the member is silent or has lost its leader, or if its token stalls. The check is repeated for
-    /// reads, because a member needs some time to notice that loss. A write keeps waiting until its deadline, because it may
-    /// still succeed at this member and must not be repeated.
-    /// </summary>
-    private async Task<T> AwaitLateAsync<T>(AsyncUnaryCall<T> call, Endpoint endpoint, MemberConnection connection,
-        string? token, bool isRead, bool asksForLeader, Deadline deadline)
-    {
-        Task response = call.ResponseAsync;
-        for (bool checks = true; !response.IsCompleted && (checks || deadline.Left is not null); checks = isRead)
-        {
-            bool stalls = TokenStalls.ReportLate(endpoint, token);
-            if (checks && !connection.IsRetired)
-            {
-                await Task.WhenAny(response, endpoint.CheckAsync()).ConfigureAwait(false);
-            }
-
-            RpcException? departure = isRead switch
-            {
-                // gRPC's own timer follows the wall clock, which can be set back, so the deadline is also enforced here.
-                _ when deadline.HasPassed => new(new Status(StatusCode.DeadlineExceeded, DeadlineText)),
-                true when connection.IsSilent => connection.Silence().ToCallError(),
-                true when stalls => new(new Status(StatusCode.Unavailable, TokenStallCheck.Reason)),
-                true when asksForLeader && endpoint.LacksLeader =>
-                    new(new Status(StatusCode.Unavailable, EtcdErrors.NoLeader.Message)),
-                _ => null,
-            };
-            if (departure is not null && !response.IsCompleted)
-            {
-                call.Dispose();
-                throw departure;
-            }
-
-            await response.WaitAsync(Endpoint.Patience, Options.NetworkTime)
-                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        }
-
-        return await call.ResponseAsync.ConfigureAwait(false);
-    }
-
-    /// <summary>
-    /// Decides whether to repeat a failed call. Without a connection, no member received the call, so it is always safe to
-    /// repeat. So is a call that a learner or a diverged member has turned away. If the connection was lost during the call or
-    /// the member timed out, only reads are repeated. A new cluster refuses every call with <c>NotCapable</c> until its members
-    /// have agreed on a version, so such a call is repeated until its deadline.
-    /// </summary>
-    private bool MayRetry(RpcException error, bool isRead, int attempt, Deadline deadline)
-    {
-        if (EtcdErrors.KindOf(error.Status.Detail) == EtcdErrorKind.NotCapable)
-        {
-            return true;
-        }
-
-        bool foundNone = CallFailure.FoundNoConnection(error);
-        return HasAttemptsLeft(error, attempt, deadline)
-            ? foundNone || error.Is(ErrorTraits.TurnedAway) || (isRead && error.Is(ErrorTraits.Retryable))
-            : foundNone && Options.WaitsForMember;
     }
 
     private async Task RefreshMembersAsync(TimeSpan interval)
