@@ -3,6 +3,7 @@ using Grpc.Core;
 using Quorate.Client.Connections;
 using Quorate.CommandLine;
 using Quorate.Diagnostics.Processes;
+using Quorate.Diagnostics.Text;
 using Quorate.Etcdctl.Commands;
 using Quorate.Etcdctl.Output;
 using Quorate.Tools;
@@ -109,14 +110,14 @@ internal static class CtlProgram
         }
         catch (CommandException error)
         {
-            await Console.Error.WriteLineAsync($"Error: {error.Message}").ConfigureAwait(false);
+            await Console.Error.WriteLineAsync($"Error: {PastedText.Explain(arguments, error.Message)}").ConfigureAwait(false);
             return error.ExitCode;
         }
         catch (Exception error)
         {
             // Print one line for any other error. With --debug, print the stack trace as well.
             string text = arguments.Contains("--debug") ? error.ToString() : ErrorText.Of(error);
-            await Console.Error.WriteLineAsync($"Error: {text}").ConfigureAwait(false);
+            await Console.Error.WriteLineAsync($"Error: {PastedText.Explain(arguments, text)}").ConfigureAwait(false);
             return ExitCodes.Error;
         }
     }
@@ -133,8 +134,8 @@ internal static class CtlProgram
         }
         catch (CommandException error)
         {
-            await Console.Error.WriteLineAsync($"Error: {error.Message}\n{HelpText.Of(Table, command, group)}")
-                .ConfigureAwait(false);
+            string text = PastedText.Explain(arguments, error.Message);
+            await Console.Error.WriteLineAsync($"Error: {text}\n{HelpText.Of(Table, command, group)}").ConfigureAwait(false);
             return error.ExitCode;
         }
 

@@ -1,5 +1,6 @@
 using Quorate.Backup;
 using Quorate.CommandLine;
+using Quorate.Diagnostics.Text;
 using Quorate.Etcdutl.Commands;
 using Quorate.Server.Replication;
 using Quorate.Storage;
@@ -120,24 +121,26 @@ internal static class UtlProgram
         }
         catch (CommandException error)
         {
-            Console.Error.WriteLine($"Error: {error.Message}");
-            return error.ExitCode;
+            return Fail(error.Message, error.ExitCode);
         }
         catch (BackupException error)
         {
-            Console.Error.WriteLine($"Error: {error.Message}");
-            return error.IsInvalidArgument ? ExitCodes.BadArguments : ExitCodes.Error;
+            return Fail(error.Message, error.IsInvalidArgument ? ExitCodes.BadArguments : ExitCodes.Error);
         }
         catch (BootstrapException error)
         {
-            Console.Error.WriteLine($"Error: {error.Explanation}");
-            return ExitCodes.Error;
+            return Fail(error.Explanation, ExitCodes.Error);
         }
         catch (Exception error) when (error is StorageException or IOException or UnauthorizedAccessException or EtcdException
             or FormatException)
         {
-            Console.Error.WriteLine($"Error: {error.Message}");
-            return ExitCodes.Error;
+            return Fail(error.Message, ExitCodes.Error);
+        }
+
+        int Fail(string message, int code)
+        {
+            Console.Error.WriteLine($"Error: {PastedText.Explain(arguments, message)}");
+            return code;
         }
     }
 

@@ -45,6 +45,17 @@ public sealed class EndpointAdviceTests
         Assert.Equal((gone, instead), (string.Join(',', found.Gone), string.Join(',', found.Instead)));
     }
 
+    /// <summary>A client with TLS names its own endpoint in place of a plain URL.</summary>
+    [Theory]
+    [InlineData("h1", "http://localhost:2379", "http://10.0.0.1:2379")]
+    [InlineData("https://localhost:12379", "http://10.0.0.1:2379", "https://HOST:12379")]
+    public async Task A_new_member_is_not_told_to_join_at_loopback(string endpoint, string advertised, string expected)
+    {
+        await using var client = new ClusterConnection(OptionsOf(endpoint));
+
+        Assert.Equal([expected], client.Endpoints.Resolver.JoinUrlsOf([advertised], ["http://10.0.0.1:2380"]));
+    }
+
     private static MemberInfo At(string host) => new(1, host, [], [$"http://{host}:2379"], IsLearner: false);
 
     private static EtcdClientOptions OptionsOf(string endpoints) => Patient.Options with

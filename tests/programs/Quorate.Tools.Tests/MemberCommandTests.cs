@@ -46,6 +46,13 @@ public sealed class MemberCommandTests : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData("http://0.0.0.0:2380", true)]
+    [InlineData("http://localhost:2380", true)]
+    [InlineData("http://b2:2380", false)]
+    public async Task Adding_a_member_warns_of_a_peer_URL_that_other_hosts_cannot_use(string url, bool warns) =>
+        Assert.Equal(warns, (await RunAsync($"member add m2 --peer-urls={url}")).Error.Contains($"reach member b2 at {url}."));
+
+    [Theory]
     [InlineData("member remove twin")]
     [InlineData("member update twin --peer-urls=http://a:1")]
     [InlineData("member replace twin --wait=60s")]
@@ -364,6 +371,12 @@ public sealed class MemberCommandTests : IAsyncLifetime
 
         public override Task<MemberListResponse> MemberList(MemberListRequest request, ServerCallContext context) =>
             Task.FromResult(new MemberListResponse { Header = s_header, Members = { members } });
+
+        public override Task<MemberAddResponse> MemberAdd(MemberAddRequest request, ServerCallContext context)
+        {
+            var added = new Member { ID = 0xb2, PeerURLs = { request.PeerURLs } };
+            return Task.FromResult(new MemberAddResponse { Header = s_header, Member = added, Members = { members, added } });
+        }
 
         public override Task<MemberRemoveResponse> MemberRemove(MemberRemoveRequest request, ServerCallContext context) =>
             request.ID == 0xf6 && _refusals-- > 0

@@ -21,4 +21,10 @@ public sealed class NewcomerTests
             string.Join(' ', MemberStartCommand.Of("new", peer, client, [one])
                 .StartCommand(new MemberAddition(added, [one, added]))));
     }
+
+    [Theory]
+    [InlineData("http://10.0.0.2:2380", "http://HOST:2379")]
+    [InlineData("http://127.0.0.1:2381", "http://localhost:2379")]
+    public void Only_a_member_on_loopback_is_told_to_join_at_loopback(string peer, string expected) =>
+        Assert.Equal(expected, new MemberStartCommand("new", peer).JoinCommand(["http://localhost:2379"])[^1]);
 }

@@ -281,6 +281,22 @@ public sealed class OutputTests : IAsyncLifetime
     public async Task The_old_name_of_a_flag_gets_the_new_one(string line, string text) =>
         Assert.StartsWith($"Error: unknown flag: {text}", (await RunAsync(line)).Error);
 
+    [Theory]
+    [InlineData("–endpoints=a member list", "write --endpoints with plain hyphens")]
+    [InlineData("member add m2 —peer-urls=http://a:1 -–learner", "write --peer-urls, --learner with plain hyphens")]
+    [InlineData("member add m2 --peer-urls “http://a:1”", "write plain ones")]
+    [InlineData("get foo -w=‘json’", "write plain ones")]
+    [InlineData("get foo --limit\u00A01", "type the spaces of the command line again")]
+    public async Task A_command_line_with_typographic_characters_fails_with_what_to_write(string line, string remedy) =>
+        Assert.Contains(remedy, (await RunAsync(line)).Error);
+
+    [Fact]
+    public async Task Keys_and_values_may_have_typographic_characters()
+    {
+        Assert.Equal((0, "OK\n", ""), await RunAsync("put –key “value”"));
+        Assert.DoesNotContain("ypographic", (await RunAsync("put “key” 1–2 --nonsense")).Error);
+    }
+
     [Fact]
     public async Task The_debug_flag_makes_etcdctl_print_its_global_flags_as_environment_variables()
     {

@@ -31,9 +31,14 @@ internal sealed class EndpointResolver(EtcdClientOptions options)
         [.. members.SelectMany(urls => urls).Where(Allows).Union(members.Any(RefusesAll) ? options.Endpoints : [])];
 
     /// <summary>Like <see cref="EndpointsOf"/>, for a command that will run on another host without these options.</summary>
-    public string[] JoinUrlsOf(IEnumerable<string> clientUrls, IEnumerable<string> peerUrls) =>
-        [.. EndpointsOf([[.. DialableUrls.Of(clientUrls, peerUrls)]])
-            .Select(url => url.Contains("://", StringComparison.Ordinal) || IsPlain(url) ? url : $"https://{url}")];
+    public string[] JoinUrlsOf(IEnumerable<string> clientUrls, IEnumerable<string> peerUrls)
+    {
+        IEnumerable<string> urls = EndpointsOf([[.. DialableUrls.ForAdvice(clientUrls, peerUrls)]])
+            .Select(url => url.Contains("://", StringComparison.Ordinal) || IsPlain(url) ? url : $"https://{url}");
+
+        // The endpoints that stand in may be the near end of a tunnel.
+        return [.. peerUrls.All(DialableUrls.IsLocal) ? urls : DialableUrls.WithoutLocal(urls)];
+    }
 
     /// <summary>Returns the endpoints without resolving them. A discovery domain replaces them all.</summary>
     /// <exception cref="ArgumentException">An endpoint is malformed.</exception>

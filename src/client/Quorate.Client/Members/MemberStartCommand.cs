@@ -1,4 +1,5 @@
 using Quorate.Protocol.Transport;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Client.Members;
 
@@ -56,7 +57,8 @@ internal sealed record MemberStartCommand(string Name, string PeerUrl, string Cl
     public string[] JoinCommand(IEnumerable<string> urls) =>
     [
         "etcd", "--name", Name, .. Flag("--initial-advertise-peer-urls", PeerUrl), .. Flag("--advertise-client-urls", ClientUrl),
-        "--join", string.Join(',', urls), .. LimitFlag, .. IsLearner ? ["--join-as-learner"] : Array.Empty<string>(),
+        "--join", string.Join(',', PeerUrl.Length == 0 || DialableUrls.IsLocal(PeerUrl) ? urls : DialableUrls.WithoutLocal(urls)),
+        .. LimitFlag, .. IsLearner ? ["--join-as-learner"] : Array.Empty<string>(),
     ];
 
     /// <summary>

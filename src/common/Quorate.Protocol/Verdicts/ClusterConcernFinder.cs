@@ -72,9 +72,10 @@ internal static class ClusterConcernFinder
         if (cluster.Voters % 2 == 0)
         {
             string fault = $"{cluster.Voters} voters survive no more failures than {cluster.Voters - 1}";
+            string place = cluster.Members.SelectMany(each => each.PeerUrls).All(DialableUrls.IsLocal) ? " on their host" : "";
             found.Add(cluster.Members.Any(member => member is { IsLearner: true, IsReplica: false })
                 ? new Concern(ConcernKind.EvenVoters, 0, $"{fault}. That changes when a learner is promoted")
-                : new Concern(ConcernKind.EvenVoters, 0, $"{fault}. Remove one, or add one", JoinCommand(cluster)));
+                : new Concern(ConcernKind.EvenVoters, 0, $"{fault}. Remove one, or add one{place}", JoinCommand(cluster)));
         }
 
         MemberObservation[] limited = [.. cluster.Members.Where(member => member is { IsLearner: false, Quota: not null })];

@@ -14,11 +14,33 @@ internal static class DialableUrls
     /// </summary>
     public static IEnumerable<string> Of(IEnumerable<string> clientUrls, IEnumerable<string> peerUrls)
     {
-        string host = peerUrls.Select(Parse).FirstOrDefault(url => url is { IsLoopback: false } && !IsWildcard(url))?.Host
-            ?? Placeholder;
+        string host = HostOf(peerUrls) ?? Placeholder;
         return clientUrls.Select(text => Parse(text) is { } url && IsWildcard(url) ? $"{url.Scheme}://{host}:{url.Port}" : text)
             .Distinct();
     }
+
+    /// <summary>
+    /// Like <see cref="Of"/>, for advice to a user. Loopback URLs stay only if the member's peers cannot be on other hosts.
+    /// </summary>
+    public static IEnumerable<string> ForAdvice(IEnumerable<string> clientUrls, IEnumerable<string> peerUrls) =>
+        HostOf(peerUrls) is { } host ? WithoutLocal(Of(clientUrls, peerUrls), host) : Of(clientUrls, peerUrls);
+
+    /// <summary>
+    /// Returns those URLs that another host can use. If there are none, all but Unix sockets get the given host instead.
+    /// </summary>
+    public static IEnumerable<string> WithoutLocal(IEnumerable<string> urls, string host = Placeholder) => urls.All(IsLocal)
+        ? urls.Select(text => WithHost(text, host)).Distinct()
+        : urls.Where(url => !IsLocal(url));
+
+    /// <summary>Whether a URL leads each caller to the caller's own host.</summary>
+    public static bool IsLocal(string text) => Parse(text) is { } url ? url.IsLoopback || IsWildcard(url)
+        : text.Split(':')[0] is "unix" or "unixs";
+
+    private static string WithHost(string text, string host) =>
+        Parse(text) is { } url ? $"{url.Scheme}://{host}:{url.Port}" : text;
+
+    private static string? HostOf(IEnumerable<string> urls) =>
+        urls.Where(url => !IsLocal(url)).Select(Parse).OfType<Uri>().FirstOrDefault()?.Host;
 
     private static bool IsWildcard(Uri url) => url.Host is "0.0.0.0" or "[::]";
 

@@ -69,7 +69,7 @@ public sealed record MemberObservation(ulong Id, string Name, IReadOnlyList<stri
     internal string? WhyNotAsked { get; init; }
 
     /// <summary>The URLs for a suggested --join. A plain one there lets the new member send its password without TLS.</summary>
-    internal IEnumerable<string> JoinUrls { get => field ?? DialableUrls.Of(ClientUrls, PeerUrls); init; }
+    internal IEnumerable<string> JoinUrls { get => field ?? DialableUrls.ForAdvice(ClientUrls, PeerUrls); init; }
 
     /// <summary>What the process at the member's address says about itself, if it waits with --join.</summary>
     internal Protocol.WaitingMember? Waiting { get; init; }

@@ -4,6 +4,7 @@ using Quorate.CommandLine;
 using Quorate.Etcdctl.Output;
 using Quorate.Protocol;
 using Quorate.Protocol.Transport;
+using Quorate.Protocol.Verdicts;
 
 namespace Quorate.Etcdctl.Commands;
 
@@ -107,6 +108,14 @@ internal static class MemberCommands
                 + $"also named {name}, so ETCD_INITIAL_CLUSTER lists it under its ID. If the new member replaces it, start "
                 + $"the new one and then run `etcdctl member remove {namesake.ID:x} --wait=1m`. Otherwise give the new one "
                 + "another name in ETCD_NAME and ETCD_INITIAL_CLUSTER.").ConfigureAwait(false);
+        }
+
+        Member[] local = [.. response.Members.Where(member => member.PeerURLs.All(DialableUrls.IsLocal))];
+        foreach (Member member in local.Length < response.Members.Count ? local : [])
+        {
+            await Console.Error.WriteLineAsync($"Warning: members on other hosts cannot reach member {member.ID:x} at "
+                + $"{string.Join(',', member.PeerURLs)}. Unless all run on one host, let it listen on an address of its host, "
+                + $"and store that with `etcdctl member update {member.ID:x} --peer-urls=URL`.").ConfigureAwait(false);
         }
 
         return ExitCodes.Success;

@@ -2,6 +2,7 @@ using System.Net;
 using Quorate.Backup.Recovery;
 using Quorate.CommandLine;
 using Quorate.Protocol.Transport;
+using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Start.Bootstrap;
 using Quorate.Storage.Files;
@@ -109,8 +110,8 @@ internal sealed class RecoveryShellCommands(SurvivingMembers survivors, PeerUrlC
         + $"{survivors.NameOf(first.Id)} as usual. Start the others with empty directories."
         + (!survivors.Best.LastKnown.IsLearner ? ""
             : $"\n{survivors.NameOf(first.Id)} was a learner, and is the only voter now. The others find it only if their --join "
-                + $"lists {first.ClientUrls.DefaultIfEmpty("its client URL").First()}.\nReplicas join as replicas again; "
-                + "`etcdctl member promote --name=NAME` makes one a voter.");
+                + $"lists {DialableUrls.ForAdvice(first.ClientUrls, first.PeerUrls).FirstOrDefault("its client URL")}.\n"
+                + "Replicas join as replicas again; `etcdctl member promote --name=NAME` makes one a voter.");
 
     /// <summary>
     /// Returns a command that unsets ETCDCTL_ENDPOINTS, if it is set. The steps use --endpoints, which etcdctl refuses while that

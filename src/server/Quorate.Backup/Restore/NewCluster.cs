@@ -36,7 +36,8 @@ internal sealed record NewCluster(ulong MemberId, IReadOnlyList<ClusterMember> M
         }
         catch (Exception error) when (error is OptionsException or BootstrapException)
         {
-            throw new BackupException(error.Message);
+            string? remedy = (error as BootstrapException)?.Advice ?? (error as OptionsException)?.Remedy;
+            throw new BackupException(remedy is null ? error.Message : $"{error.Message}\n{remedy}");
         }
     }
 }

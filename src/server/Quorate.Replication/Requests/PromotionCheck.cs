@@ -62,7 +62,7 @@ internal sealed class PromotionCheck(MemberContext local, ReadBarrier reads)
     /// <summary>Returns the refusal for a caller whose login does not count when a follower passes it on.</summary>
     public static EtcdException ReferTo(ClusterMember leader) => EtcdErrors.NotLeader.With(
         "the leader does not accept this login through another member: "
-        + $"send the promotion to {string.Join(',', leader.ClientUrls)}");
+        + $"send the promotion to {string.Join(',', DialableUrls.ForAdvice(leader.ClientUrls, leader.PeerUrls))}");
 
     /// <summary>
     /// Returns why a learner must not be promoted now; null if it may be, or if the id is a voter's. It also refuses if this

@@ -9,6 +9,7 @@ using Quorate.Diagnostics.Processes;
 using Quorate.Diagnostics.Settings;
 using Quorate.Diagnostics.Supervision;
 using Quorate.Diagnostics.Systemd;
+using Quorate.Diagnostics.Text;
 using Quorate.Raft.Verification;
 using Quorate.Replication.Start;
 using Quorate.Server.Api.Services;
@@ -75,7 +76,9 @@ internal static partial class EtcdProgram
         }
         catch (FlagException error)
         {
-            await Console.Error.WriteLineAsync($"{error.Message}\n{FlagHelp.Usage}").ConfigureAwait(false);
+            string text = PastedText.Explain(arguments, error.Message);
+            string remedy = error.Remedy is null ? "" : $"{error.Remedy}\n";
+            await Console.Error.WriteLineAsync($"{text}\n{remedy}{FlagHelp.Usage}").ConfigureAwait(false);
             return Misused;
         }
         catch (ShadowedVariableException error)
@@ -117,6 +120,11 @@ internal static partial class EtcdProgram
         }
 
         LogRunning(log, arguments);
+        if (PastedText.FindRemedy(arguments) is { } remedy)
+        {
+            log.Warn("the command line has typographic characters", ("remedy", remedy));
+        }
+
         SettingWarnings.WriteFlagWarnings(options, log);
         ProcessWatchdog.Start(log);
         try
@@ -254,7 +262,8 @@ internal static partial class EtcdProgram
     }
 
     /// <summary>Returns log fields with the reason for an exit, and a remedy if one is known.</summary>
-    private static (string, object?)[] Explain(string reason, Exception? error)
+    /// <param name="arguments">The command line, if it may be the cause.</param>
+    private static (string, object?)[] Explain(string reason, Exception? error, string[]? arguments = null)
     {
         string? remedy = error switch
         {
@@ -264,10 +273,28 @@ internal static partial class EtcdProgram
 
             // If the member fails before its start has finished, the same error arrives wrapped in an IOException.
             IOException { InnerException: RaftFatalException { LogLacksEntries: true } } => Replacement,
+            IOException { InnerException: SocketException failure } when reason.Contains(": bind: ", StringComparison.Ordinal) =>
+                RemedyForBinding(failure),
             _ => null,
         };
+        if (PastedText.FindRemedy(arguments ?? [], reason) is { } retyping)
+        {
+            remedy = remedy is null ? retyping : $"{retyping}. If the error remains: {remedy}";
+        }
+
         return remedy is null ? [("error", reason)] : [("error", reason), ("remedy", remedy)];
     }
+
+    private static string? RemedyForBinding(SocketException failure) => failure.SocketErrorCode switch
+    {
+        SocketError.AddressNotAvailable => "this host does not have that address. In --listen-peer-urls, --listen-client-urls "
+            + "or --listen-metrics-urls, write one that it has, or 0.0.0.0 for all of them. The public address of a cloud "
+            + "machine, and the address of a container's host, belong only in the advertised URLs",
+        SocketError.AddressAlreadyInUse => "that port is taken, perhaps by an etcd service that its package has started. Stop "
+            + "that program, or choose other ports in --listen-peer-urls and --listen-client-urls, and advertise those. Peers "
+            + "and clients need separate ports, and 0.0.0.0 already includes 127.0.0.1",
+        _ => null,
+    };
 
     private static void LogRunning(EtcdLog log, string[] arguments) =>
         log.Info("Running: ", ("args", (string[])["etcd", .. Secrets.Hide(arguments)]),
@@ -276,7 +303,7 @@ internal static partial class EtcdProgram
     private static void LogInvalidFlags(EtcdLog log, string[] arguments, OptionsException error)
     {
         LogRunning(log, arguments);
-        log.Warn("failed to verify flags", Explain(error.Message, error));
+        log.Warn("failed to verify flags", Explain(error.Message, error, arguments));
         if (error.ExtraWarning is { } warning)
         {
             log.Warn(warning, ("error", error.Message));

@@ -13,7 +13,11 @@ public sealed class EtcdutlTests(OneMember member) : IClassFixture<OneMember>
     [InlineData("snapshot restore x --bump-revision 10 --mark-compacted --keep-revision", 128,
         "Error: give --keep-revision or --bump-revision, not both\n")]
     [InlineData("snapshot restore x --name zz", 1,
-    "Error: couldn't find local name \"zz\" in the initial cluster configuration\n")]
+    "Error: couldn't find local name \"zz\" in the initial cluster configuration\n--initial-cluster has its default")]
+    [InlineData("snapshot restore x --initial-cluster m1", 1,
+        "Error: URL scheme must be http, https, unix, or unixs: \nWrite each member in --initial-cluster as")]
+    [InlineData("snapshot restore x –name zz", 128,
+        "Error: snapshot restore requires exactly one argument\nA typographic dash begins no flag: write --name with")]
     [InlineData("hashkv", 1, "Error: accepts 1 arg(s), received 0\n")]
     [InlineData("hashkv /none.db", 1, "Error: stat /none.db: no such file or directory\n")]
     [InlineData("defrag", 1, "Error: required flag(s) \"data-dir\" not set\n")]

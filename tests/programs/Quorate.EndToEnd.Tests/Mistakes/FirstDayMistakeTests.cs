@@ -13,8 +13,6 @@ public sealed class FirstDayMistakeTests
         await using var mistake = new Mistake("`--data-dir` is one folder above or below the data");
         ClusterMember member = mistake.Add("m1");
         await mistake.FoundAsync();
-
-        // The check reads the name in the database, which a member that is killed in its first moments has not committed yet.
         await member.Program!.StopAsync();
 
         foreach (string wrong in (string[])[Path.GetDirectoryName(member.DataDirectory)!, $"{member.DataDirectory}/data"])
@@ -39,10 +37,6 @@ public sealed class FirstDayMistakeTests
         await using ClusterMember namesake = new(outer.Name, Host.Loopback(), Programs.Etcd),
             other = new("other", Host.Loopback(), Programs.Etcd);
 
-        // A restart has written the name to the database.
-        await outer.Program!.StopAsync();
-        outer.Restart();
-        await Ctl.To(outer).UntilAsync(_ => true, "get", "key");
         foreach (ClusterMember inner in (ClusterMember[])[namesake, other])
         {
             inner.ExtraArguments.Add($"--data-dir={outer.DataDirectory}/{inner.Name}");
@@ -102,6 +96,47 @@ public sealed class FirstDayMistakeTests
         second.Start($"{first.PeerEntry},{name}={second.Host.PeerUrl}", "existing");
         await mistake.AssertMendedAsync();
     }
+
+    /// <summary>No host has the address 203.0.113.1, which is reserved for documentation.</summary>
+    [Theory]
+    [InlineData("A pasted command has a typographic dash", "–data-dir=a", "write --data-dir with plain hyphens")]
+    [InlineData("A pasted command has typographic quotation marks", "--name=“m1”", "write plain ones")]
+    [InlineData("A backslash is not at the end of its line", " ", "remove that argument")]
+    [InlineData("`--initial-cluster` lacks names, schemes or commas", "--initial-cluster=http://a:1", "m1=http://HOST1:2380,")]
+    [InlineData("A listen URL has an address that the host lacks", "--listen-peer-urls=http://203.0.113.1:2380", "or 0.0.0.0")]
+    [InlineData("A port is taken", "--listen-client-urls=PEER", "Peers and clients need separate ports")]
+    public async Task A_wrong_argument_is_named_and_leaves_nothing_behind(string title, string argument, string remedy)
+    {
+        await using var mistake = new Mistake(title);
+        ClusterMember member = mistake.Add("m1");
+        member.ExtraArguments.Add(argument.Replace("PEER", member.Host.PeerUrl, StringComparison.Ordinal));
+        member.Start(member.PeerEntry);
+
+        IReadOnlyDictionary<string, string> refusal =
+            await member.LineAsync(fields => fields.ContainsKey("remedy") && fields.Values.Any(mistake.Matches), title);
+
+        Assert.Contains(remedy, refusal["remedy"]);
+        Assert.Equal(1, await member.Program!.ExitAsync());
+        member.ExtraArguments.Clear();
+        member.Restart();
+        await mistake.AssertMendedAsync();
+    }
+
+    [Theory]
+    [InlineData("--initial-cluster-token=“token”", "Typographic quotation marks become part of a value")]
+    [InlineData("--advertise-client-urls=http://${HOST}:2379", "write the address itself in --advertise-client-urls")]
+    public async Task A_value_that_etcd_accepts_gets_only_a_warning(string argument, string remedy)
+    {
+        await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], argument);
+
+        await cluster.Members[0].LineAsync(fields => fields.GetValueOrDefault("remedy", "").StartsWith(remedy), remedy);
+    }
+
+    [Theory]
+    [InlineData("a:2380", "Write each URL as http://HOST:PORT")]
+    [InlineData("“http://a:2380”", "write plain ones")]
+    public async Task A_malformed_URL_gets_the_right_form(string url, string remedy) =>
+        Assert.Contains(remedy, (await Command.RunAsync(Programs.Etcd, ["--listen-peer-urls", url])).Error);
 
     [Fact]
     public async Task A_boolean_gets_its_equals_sign()

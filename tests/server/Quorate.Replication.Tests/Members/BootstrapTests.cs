@@ -1,4 +1,5 @@
 using Quorate.Raft.Messages;
+using Quorate.Replication.Start.Bootstrap;
 using Quorate.Server.Replication;
 using Quorate.Storage.Wal;
 
@@ -28,6 +29,31 @@ public sealed class BootstrapTests
         "--initial-advertise-peer-urls has http://10.0.0.7:2380 but missing from "
         + "--initial-cluster=a=http://10.0.0.1:2380,a=http://10.0.0.7:2380",
         options => options with { PeerUrls = ["http://10.0.0.1:2380", "http://10.0.0.7:2380"] });
+
+    [Theory]
+    [InlineData("default=http://localhost:2380", "http://h1:2380", "Write --initial-cluster=a=PEER_URL,")]
+    [InlineData("a=http://h1:2380,b=http://h2:2380", "http://h2:2380", "write --name=b.")]
+    [InlineData("a=http://h1:2380,a=http://h2:2380", "http://h2:2380", "Give each member a name of its own.")]
+    [InlineData("a=http://h1:2380", "http://0.0.0.0:2380", "write --initial-advertise-peer-urls=http://h1:2380.")]
+    [InlineData("a=http://localhost:2380", "http://h1:2380", "Write a=http://h1:2380 in --initial-cluster")]
+    public void Flags_that_contradict_each_other_get_a_remedy(string list, string advertised, string remedy)
+    {
+        var cluster = new VirtualCluster("a");
+        cluster[0].Adjust = options => options with { InitialCluster = InitialCluster.Parse(list), PeerUrls = [advertised] };
+
+        Assert.Contains(remedy, Assert.Throws<BootstrapException>(() => cluster[0].Start()).Advice);
+    }
+
+    [Fact]
+    public void A_member_without_a_peer_URL_is_not_advised_to_add_localhost_to_other_hosts()
+    {
+        var cluster = VirtualCluster.Started("a");
+        VirtualMember added = cluster.AddMachine("b");
+        added.Adjust = options => options with { PeerUrls = ["http://localhost:2380"] };
+
+        Assert.Contains("member add b --peer-urls=http://HOST:2380`",
+            Assert.Throws<BootstrapException>(() => added.Start(joins: true)).Advice);
+    }
 
     [Fact]
     public void A_member_starts_if_its_advertised_peer_URL_resolves_to_its_address_in_the_initial_cluster_flag()

@@ -44,6 +44,19 @@ public sealed class NearbyDataTests
     }
 
     [Fact]
+    public void A_member_that_has_crashed_before_the_first_commit_of_its_database_is_found()
+    {
+        StartIn("/volume/data");
+        _cluster.Put(_cluster[0], "key", "value");
+        _cluster[0].Crash();
+
+        BootstrapException refusal = Assert.Throws<BootstrapException>(() => StartIn("/volume"));
+
+        Assert.StartsWith("set --data-dir to /volume/data.", refusal.Advice);
+        StartIn("/volume", "other");
+    }
+
+    [Fact]
     public void Cluster_init_is_refused()
     {
         StoreKeyIn("/volume/data");

@@ -1,4 +1,5 @@
 using Quorate.Protocol.Transport;
+using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Peers;
 using Quorate.Server.Hosting;
@@ -12,6 +13,8 @@ namespace Quorate.Replication.Start.Bootstrap;
 /// <param name="Members">The names of the members with their peer URLs.</param>
 internal sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<string> PeerUrls)> Members)
 {
+    private const string DefaultList = "default=http://localhost:2380";
+
     /// <summary>
     /// Parses the value of --initial-cluster into names with their peer URLs. Throws an <see cref="OptionsException"/> if it is
     /// malformed.
@@ -24,7 +27,11 @@ internal sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<
         string? fault = pairs.Select(pair => EtcdUrl.GetValidationError(pair.Url)).FirstOrDefault(each => each is not null);
         if (UrlLogin.Conceal(text, fault) is { } shown)
         {
-            throw new OptionsException(shown);
+            throw new OptionsException(shown)
+            {
+                Remedy = "Write each member in --initial-cluster as its name, an equals sign and its peer URL with scheme and "
+                    + "port. Separate them with commas, as in m1=http://HOST1:2380,m2=http://HOST2:2380",
+            };
         }
 
         return [.. pairs.GroupBy(pair => pair.Name, pair => pair.Url)
@@ -44,8 +51,12 @@ internal sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<
 
         throw new BootstrapException($"couldn't find local name \"{name}\" in the initial cluster configuration")
         {
-            Advice = $"--initial-cluster has the names {string.Join(", ", Members.Select(member => member.Name))}. If this "
-                + $"member is one of them, correct --name. Otherwise add {name}=PEER_URL to that list",
+            // A member that is added to the default list would wait for a second voter that does not exist.
+            Advice = ToString() == DefaultList
+                ? $"--initial-cluster has its default, {DefaultList}. Write --initial-cluster={name}=PEER_URL, followed by the "
+                    + "other members if there are any, and the same URL in --initial-advertise-peer-urls"
+                : $"--initial-cluster has the names {string.Join(", ", Members.Select(member => member.Name))}. If this "
+                    + $"member is one of them, correct --name. Otherwise add {name}=PEER_URL to that list",
         };
     }
 
@@ -66,7 +77,10 @@ internal sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<
             ? $"--initial-cluster has {Pairs(name, missing)} but missing from "
                 + $"--initial-advertise-peer-urls={string.Join(',', advertised)} ({difference})"
             : $"--initial-advertise-peer-urls has {string.Join(',', advertised.Except(initial))} but missing from "
-                + $"--initial-cluster={Pairs(name, advertised)}");
+                + $"--initial-cluster={Pairs(name, advertised)}")
+        {
+            Advice = AdviseOnUrls(name, advertised, initial),
+        };
     }
 
     public void CheckDuplicates()
@@ -136,6 +150,31 @@ internal sealed record InitialCluster(IReadOnlyList<(string Name, IReadOnlyList<
 
         return first.Zip(second).Where(pair => pair.First != pair.Second)
             .Select(pair => $"resolved urls: \"{pair.First}\" != \"{pair.Second}\"").FirstOrDefault();
+    }
+
+    private string AdviseOnUrls(string name, IReadOnlyList<string> advertised, IReadOnlyList<string> initial)
+    {
+        const string Flag = "--initial-advertise-peer-urls";
+        string rule = $"{Flag} and the entry of {name} in --initial-cluster must both be the URL at which the others call it";
+        if (Members.FirstOrDefault(each => each.Name != name && each.PeerUrls.Intersect(advertised).Any()).Name is { } other)
+        {
+            return $"--initial-cluster lists this URL under the name {other}. If this member is {other}, write --name={other}. "
+                + $"If it is {name}, correct {Flag}";
+        }
+
+        if (initial.Count > advertised.Count)
+        {
+            return $"--initial-cluster has the name {name} {initial.Count} times. Give each member a name of its own. If all "
+                + $"those URLs are this member's, list them in {Flag}";
+        }
+
+        if (!initial.All(DialableUrls.IsLocal))
+        {
+            return $"{rule}, and a host name in them must resolve here. If the entry is right, write "
+                + $"{Flag}={string.Join(',', initial)}. Otherwise correct the entry on every member";
+        }
+
+        return advertised.All(DialableUrls.IsLocal) ? rule : $"{rule}. Write {Pairs(name, advertised)} in --initial-cluster";
     }
 
     private static async Task<string[]> ResolveAsync(string[] urls, ResolveUrl? resolve, CancellationToken cancellation) =>

@@ -1,6 +1,7 @@
 using System.Text;
 using Google.Protobuf;
 using Quorate.Protocol;
+using Quorate.Raft.Messages;
 using Quorate.Replication.Membership;
 using Quorate.Storage;
 using Quorate.Storage.Bolt;
@@ -59,7 +60,7 @@ internal sealed class NearbyData(MemberOptions options)
 
     /// <summary>
     /// Returns the name of the member whose data directory this is; null if it is none, or cannot be read. That member may be
-    /// running, so this takes no lock, and reads only a few pages.
+    /// running, so this takes no lock, and reads only a few pages unless the member is too young for its database to name it.
     /// </summary>
     private string? ReadName(string folder)
     {
@@ -76,7 +77,8 @@ internal sealed class NearbyData(MemberOptions options)
             using BoltReadTransaction transaction = file.BeginRead();
             return transaction.Bucket(Buckets.Members) is { } members
                 && members.TryGet(Encoding.ASCII.GetBytes($"{id:x}"), out ReadOnlySpan<byte> json)
-                ? ClusterMember.FromJson(json).Name : null;
+                && ClusterMember.FromJson(json).Name is { Length: > 0 } name
+                ? name : ReadPublishedName($"{folder}/member/wal", id);
         }
         catch (Exception error) when (error is IOException or StorageException or FormatException
             or InvalidProtocolBufferException)
@@ -85,4 +87,10 @@ internal sealed class NearbyData(MemberOptions options)
             return null;
         }
     }
+
+    /// <summary>A member publishes its name in the log before it serves clients.</summary>
+    private string? ReadPublishedName(string log, ulong id) => WriteAheadLog.Read(_files, log, default).Entries
+        .Where(entry => entry.Type == EntryType.Normal)
+        .Select(entry => EntryPayload.ReadMembership(entry.Data)?.ClusterMemberAttrSet)
+        .LastOrDefault(published => published?.MemberID == id)?.MemberAttributes?.Name;
 }

@@ -1,3 +1,4 @@
+using Quorate.Protocol.Verdicts;
 using Quorate.Replication.Membership;
 using Quorate.Replication.Start.Rules;
 
@@ -164,8 +165,14 @@ internal static class StartErrors
     private static string Replace(ulong id, MemberOptions options) =>
         $"run `etcdctl member remove {id:x}`, then {Rejoin(options)}";
 
-    public static string Add(MemberOptions options) =>
-        $"etcdctl member add {options.Name} --peer-urls={string.Join(',', options.PeerUrls)}";
+    /// <summary>A member without --initial-advertise-peer-urls has localhost, which members on other hosts cannot call.</summary>
+    public static string Add(MemberOptions options)
+    {
+        bool isOneHost = options.InitialCluster.SelectMany(member => member.PeerUrls).All(DialableUrls.IsLocal);
+        IEnumerable<string> urls = isOneHost || !options.PeerUrls.All(DialableUrls.IsLocal) ? options.PeerUrls
+            : DialableUrls.WithoutLocal(options.PeerUrls);
+        return $"etcdctl member add {options.Name} --peer-urls={string.Join(',', urls)}";
+    }
 
     /// <summary>Advice for the operator if the database or the log is lost and cannot be replaced automatically.</summary>
     public static string RemedyForLostData(MemberOptions options) => "remedy: while a majority of the cluster runs, "

@@ -37,10 +37,14 @@ internal sealed class CommandLineParser
     /// <param name="before">The last flag, as it was written; null if there is none.</param>
     private static OptionsException NotAFlag(string argument, string? before) => new($"\"{Hide(argument)}\" is not a valid flag")
     {
-        Remedy = before is not null && ServerFlags.ByName.GetValueOrDefault(before.TrimStart('-')) is { Kind: FlagKind.Boolean }
-            && bool.TryParse(argument, out bool value)
-            ? $"write {before}={(value ? "true" : "false")}, without a space"
-            : "write each flag as --name=value, with no space around the equals sign or after a comma",
+        Remedy = argument.Trim() switch
+        {
+            "" or "\\" => "remove that argument. A backslash continues a command only at the very end of a line, with no "
+                + "space after it",
+            _ when ServerFlags.ByName.GetValueOrDefault(before?.TrimStart('-') ?? "") is { Kind: FlagKind.Boolean }
+                && bool.TryParse(argument, out bool value) => $"write {before}={(value ? "true" : "false")}, without a space",
+            _ => "write each flag as --name=value, with no space around the equals sign or after a comma",
+        },
     };
 
     private ConfiguredValues ParseAll()
@@ -142,8 +146,16 @@ internal sealed class CommandLineParser
             throw new FlagException($"flag needs an argument: -{name}");
         }
 
-        return flag.GetValidationError(value) is { } error
-            ? throw new FlagException($"invalid value \"{Hide(value)}\" for flag -{name}: {error}")
-            : value;
+        if (flag.GetValidationError(value) is { } error)
+        {
+            throw new FlagException($"invalid value \"{Hide(value)}\" for flag -{name}: {error}")
+            {
+                Remedy = flag.Kind != FlagKind.Urls ? null
+                    : "Write each URL as http://HOST:PORT or https://HOST:PORT, with nothing after the port, and commas between "
+                        + "them. The usual ports are 2379 for clients and 2380 for peers.",
+            };
+        }
+
+        return value;
     }
 }

@@ -176,7 +176,12 @@ internal static class ComponentOptionsFactory
         }
         catch (OptionsException error)
         {
-            return isInitialized ? [] : throw new OptionsException($"error setting up initial cluster: {error.Message}");
+            if (isInitialized)
+            {
+                return [];
+            }
+
+            throw new OptionsException($"error setting up initial cluster: {error.Message}") { Remedy = error.Remedy };
         }
     }
 }

@@ -67,6 +67,7 @@ internal static class SettingWarnings
             log.Warn("--logger=capnslog has no effect: the log has the format of --logger=zap");
         }
 
+        WarnOfUnreplacedVariables(options, log);
         WarnOfLoopbackListeners(options, log);
         LogSecurity(options.Auth, options.Security, log);
         LogQuota(member.QuotaBackendBytes.Value, options.QuotaBytes, log);
@@ -80,6 +81,21 @@ internal static class SettingWarnings
         {
             log.Warn("adjusting watch progress notify interval to minimum period",
                 ("min-watch-progress-notify-interval", FeatureFlags.MinWatchProgressInterval));
+        }
+    }
+
+    /// <summary>etcd starts with such a URL, and stores it for the other members to call.</summary>
+    private static void WarnOfUnreplacedVariables(EtcdOptions options, EtcdLog log)
+    {
+        ClusteringFlags flags = options.Clustering;
+        foreach (Flag flag in (Flag[])[flags.AdvertisePeerUrls, flags.AdvertiseClientUrls, flags.InitialCluster])
+        {
+            if (flag.Text.AsSpan().ContainsAny("${<"))
+            {
+                log.Warn("a URL has a variable or a placeholder that nothing has replaced", ("flag", flag.Name),
+                    ("remedy", $"write the address itself in --{flag.Name}. Variables are not replaced within single quotes, "
+                        + "or in a file of settings"));
+            }
         }
     }
 
