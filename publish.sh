@@ -15,8 +15,11 @@ fail() {
   exit 1
 }
 
-[ "$system" != "$(uname -sm | sed -e 's/Linux /linux-/' -e s/x86_64/x64/ -e s/aarch64/arm64/)" ] || system=
-options=(-v quiet --nologo)
+own=$(uname -sm | sed -e 's/Linux /linux-/' -e s/x86_64/x64/ -e s/aarch64/arm64/)
+[ "$system" != "$own" ] || system=
+# The executables are stripped, and their debug information would take the compiler a third of its time. For a profile with
+# symbols, use `dotnet publish` directly, as bench/order-methods does.
+options=(-v quiet --nologo -p:NativeDebugSymbols=false)
 case $system in
   "")
     # Native AOT implies this machine's runtime. With --use-current-runtime, all libraries would be compiled a second time.
@@ -56,9 +59,9 @@ for name in etcd etcdctl etcdutl; do
   install -m 755 "$work/$name/$name$suffix" "$out/$name$suffix"
 done
 # The compiler ignores the names in its list of hot methods that no longer exist. release.sh reads the percentage that do.
-if [ -f "$work/etcd/etcd.dbg" ]; then
-  list=src/programs/etcd/hot-methods.txt
-  found=$(nm -P "$work/etcd/etcd.dbg" | cut -d ' ' -f 1 | LC_ALL=C grep -cFxf $list) || found=0
+if [ "${system:-$own}" = linux-x64 ]; then
+  list=src/programs/etcd/hot-methods.txt object=src/programs/etcd/obj/Release/net11.0/linux-x64/native/etcd.o
+  found=$(nm -P $object | cut -d ' ' -f 1 | LC_ALL=C grep -cFxf $list) || found=0
   echo $((100 * found / $(grep -vc '^#' $list))) > "$out/hot-methods"
   echo "$(< "$out/hot-methods") % of the hot methods are in etcd; bench/order-methods renews their list"
 fi
