@@ -21,6 +21,9 @@ internal sealed record AuthInfo(string Username, ulong Revision)
     internal static bool IsNameless([NotNullWhen(false)] AuthInfo? caller) =>
         caller is null or { IsExternal: true, Username: "" };
 
+    /// <summary>Returns null for a nameless caller.</summary>
+    internal static string? NameOf(AuthInfo? caller) => IsNameless(caller) ? null : caller.Username;
+
     public bool Equals(AuthInfo? other) => Username == other?.Username && Revision == other.Revision;
 
     public override int GetHashCode() => HashCode.Combine(Username, Revision);

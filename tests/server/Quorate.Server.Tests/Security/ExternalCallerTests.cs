@@ -247,6 +247,36 @@ public sealed class ExternalCallerTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task A_watch_that_is_refused_as_nameless_does_not_make_its_stream_depend_on_a_password()
+    {
+        await _member.StartAsync();
+        await _member.EnableAuthAsync(Pod);
+        var auth = new Protocol.Auth.AuthClient(_member.Root);
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> watch =
+            new Watch.WatchClient(_member.Connect(_member.Company.Issue("pod", Pod))).Watch();
+        Assert.False((await CreateAsync()).Canceled);
+        await auth.UserDeleteAsync(new() { Name = Pod });
+        Assert.True(await watch.ResponseStream.MoveNext() && watch.ResponseStream.Current.Canceled);
+        Assert.True((await CreateAsync()).Canceled);
+        await auth.UserAddAsync(new() { Name = Pod, Password = "first" });
+        await auth.UserGrantRoleAsync(new() { User = Pod, Role = Pod });
+        Assert.False((await CreateAsync()).Canceled);
+
+        await auth.UserChangePasswordAsync(new() { Name = Pod, Password = "second" });
+        await auth.UserRevokeRoleAsync(new() { Name = Pod, Role = Pod });
+
+        Assert.True(await watch.ResponseStream.MoveNext());
+        Assert.EndsWith("permission denied", watch.ResponseStream.Current.CancelReason, StringComparison.Ordinal);
+
+        async Task<WatchResponse> CreateAsync()
+        {
+            await watch.RequestStream.WriteAsync(new() { CreateRequest = new() { Key = ByteString.CopyFromUtf8(Pod) } });
+            Assert.True(await watch.ResponseStream.MoveNext());
+            return watch.ResponseStream.Current;
+        }
+    }
+
+    [Fact]
     public async Task A_request_in_HTTP_1_0_counts_as_relayed()
     {
         await _member.StartAsync();

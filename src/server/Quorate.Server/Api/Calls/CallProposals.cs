@@ -102,8 +102,8 @@ internal sealed class CallProposals(Member member, ServiceContext services)
             {
                 outcome = BeginProposal(request, renewed, call, cancellation);
             }
-            catch (EtcdException error) when (error.Kind == EtcdErrorKind.UserNameEmpty && proposals == 1 && caller is null
-                && call is not null)
+            catch (EtcdException error) when (error.Kind == EtcdErrorKind.UserNameEmpty && proposals == 1
+                && AuthInfo.IsNameless(caller) && call is not null)
             {
                 outcome = IdentifyAndProposeAsync(error, call);
             }

@@ -76,7 +76,7 @@ internal sealed class CallReportService(ServiceContext services) : Protocol.Obse
 
         Job job = services.AccountOf(context).StartJob();
         await job.TurnAsync();
-        string? reader = services.Member.Auth.IsRestricted(caller) ? caller?.Username ?? throw EtcdErrors.UserNameEmpty : null;
+        string? reader = services.Member.Auth.IsRestricted(caller) ? RequireName(caller) : null;
         var scan = new LockAndElectionFinder(services.Member, (key, end) => MayRead(reader, key, end),
             await ReaderAsync(context).ConfigureAwait(false), job, context.CancellationToken);
         LockListResponse response = await scan.RunAsync().ConfigureAwait(false);
@@ -95,6 +95,8 @@ internal sealed class CallReportService(ServiceContext services) : Protocol.Obse
     {
         AuthInfo? caller =
             services.Identity.MustCheck(context) ? await services.Identity.IdentifyAsync(context).ConfigureAwait(false) : null;
-        return services.Member.Auth.View.MayObserve(caller) ? null : caller?.Username ?? throw EtcdErrors.UserNameEmpty;
+        return services.Member.Auth.View.MayObserve(caller) ? null : RequireName(caller);
     }
+
+    private static string RequireName(AuthInfo? caller) => AuthInfo.NameOf(caller) ?? throw EtcdErrors.UserNameEmpty;
 }

@@ -177,7 +177,7 @@ internal sealed class WatchService(ServiceContext services) : Watch.WatchBase
             if (services.Identity.MustCheck(context))
             {
                 caller = await services.Identity.IdentifyAsync(context).ConfigureAwait(false);
-                _permissions.SetCaller(stream, caller?.Username);
+                _permissions.SetCaller(stream, AuthInfo.NameOf(caller));
                 ByteString key = request.Key.IsEmpty ? ByteString.CopyFrom(0) : request.Key;
                 services.Member.Auth.CheckRange(caller, key, request.RangeEnd);
             }
