@@ -30,9 +30,11 @@ internal static class Secrets
                 return [.. shown[..index], Hidden];
             }
 
-            if (argument.Split('=', 2) is [var name, var value] && (name.StartsWith('-') || !UrlLogin.MayBeIn(argument)))
+            if (argument.Split('=', 2) is [var name, var value])
             {
-                shown[index] = $"{name}={Hide(name, value)}";
+                // Without a dash, this is a setting of a .NET host, or a URL with an equals sign in its password.
+                string setting = $"{name}={Hide(name, value)}";
+                shown[index] = name.StartsWith('-') ? setting : Hide("", setting);
                 continue;
             }
 

@@ -24,5 +24,7 @@ internal static class UrlLogin
         url.Trim().Trim('"', '\'', '[').Split(':')[0].ToLowerInvariant() is "unix" or "unixs";
 
     private static string WithoutName(string part) => part.Split('=', 2) is [var name, var url]
-        && !name.Contains(':', StringComparison.Ordinal) && url.Contains("://", StringComparison.Ordinal) ? url : part;
+        && !HasScheme(name) && (HasScheme(url) || IsSocket(url)) ? url : part;
+
+    private static bool HasScheme(string text) => text.Contains("://", StringComparison.Ordinal);
 }

@@ -70,11 +70,19 @@ public sealed class FlagTests : IDisposable
     [InlineData("--name=etcd@1")]
     [InlineData("--listen-peer-urls=unix://@peer")]
     [InlineData("--initial-cluster=etcd@1=http://a:2380,etcd@2=http://b:2380")]
+    [InlineData("--initial-cluster=etcd@10.0.0.1:2380=http://a:2380,m2=unix:/run/etcd@2/peer")]
     public void An_at_sign_in_a_name_or_a_socket_is_no_login(string argument)
     {
         Parse([argument]);
         Assert.Equal([argument], Secrets.Hide([argument]));
     }
+
+    [Theory]
+    [InlineData("Password=hun@ter2", "Password=***")]
+    [InlineData("Db:Password=hun@ter2", "Db:Password=***")]
+    [InlineData("http://app:hun=ter2@host", "***@host")]
+    public void A_password_in_an_argument_without_a_dash_is_hidden(string argument, string shown) =>
+        Assert.Equal([shown], Secrets.Hide([argument]));
 
     [Theory]
     [MemberData(nameof(Names))]
