@@ -16,7 +16,8 @@ public sealed class RandomBackupTests : IDisposable
     /// <summary>If the requested state cannot be restored, the restore must fail with an error that says why.</summary>
     [Fact]
     public Task A_restore_from_a_backup_folder_yields_the_cluster_state_at_the_requested_time_or_revision() =>
-        RunAsync(first: 1, count: 1, steps: TestSize.Of(usual: 60, full: 150), seed => new StoreOptions($"{_folder}/backup-{seed}"));
+        RunAsync(first: 1, count: 1, steps: TestSize.Of(usual: 60, full: 150),
+            seed => new StoreOptions($"{_folder}/backup-{seed}"));
 
     /// <summary>If the requested state cannot be restored, the restore must fail with an error that says why.</summary>
     [Fact]
