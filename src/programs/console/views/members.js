@@ -304,8 +304,18 @@ const mayMoveLeader = (members) => mayMaintain(members.find((each) => each.isLea
  */
 function verdictView({ summary, failureTolerance, concerns, obstacles, survivesZone }, full) {
   const isGood = failureTolerance > 0 && !full && !concerns.some(({ isFault }) => isFault);
+  const margin = `${summary}${survivesZone ? ', or any one zone' : ''}`;
+  const heading = h('h2', { class: `state ${isGood ? 'good' : 'bad'}` }, `The cluster ${margin}`);
   return [
-    h('h2', { class: `state ${isGood ? 'good' : 'bad'}` }, `The cluster ${summary}${survivesZone ? ', or any one zone' : ''}`),
+    // A frozen member delays the next verdict by seconds, during which the last one must not invite stopping another member.
+    failureTolerance <= 0 ? heading : h('div', { class: 'while-current' }, heading),
+    failureTolerance > 0 &&
+      h(
+        'div',
+        { class: 'while-stale' },
+        h('h2', {}, 'The state of the cluster is not known'),
+        h('p', {}, `Earlier, it ${margin.replace(/^can /, 'could ')}. A member may have failed since.`),
+      ),
     full && h('p', {}, full),
     ...concerns.flatMap(({ text, command }) => [
       h('p', {}, text + (command ? ':' : '.')),

@@ -23,8 +23,9 @@ public sealed class ConsoleRuleTests
     {
         await ConsoleBrowser.RequireAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd, Programs.Etcd, Programs.Etcd]);
+        int[] processes = [.. cluster.Members.Select(member => member.Program!.Id)];
         await ConsoleBrowser.RunAsync(cluster.Members[0].Host.ClientUrl,
-            [$"everyOutage {string.Join(' ', cluster.Members.Select(member => member.Program!.Id))}"]);
+            [$"frozenMember {processes[2]}", $"everyOutage {string.Join(' ', processes)}"]);
     }
 
     [Fact]

@@ -65,6 +65,21 @@ export async function everyOutage(...processes) {
   });
 }
 
+/**
+ * As soon as the members' page is marked because another member hangs, it no longer says that the cluster can lose a member.
+ *
+ * @param {string} id The process of a member that does not serve the page.
+ */
+export async function frozenMember(id) {
+  const page = await open('members');
+  await page.locator('main:not(.stale) .verdict .good', { hasText: 'can lose 1 more member' }).waitFor();
+  const marked = page.waitForFunction(() => document.querySelector('main.stale .verdict')?.innerText);
+  process.kill(Number(id), 'SIGSTOP');
+  const verdict = await marked.finally(() => process.kill(Number(id), 'SIGCONT'));
+  assert.doesNotMatch(await verdict.jsonValue(), /can lose/);
+  await page.getByRole('heading', { name: 'The cluster can lose 1 more member' }).waitFor();
+}
+
 /** A page whose host was down when the user went there still gets its code afterwards. */
 export async function hostReturns() {
   const page = await open('import');
