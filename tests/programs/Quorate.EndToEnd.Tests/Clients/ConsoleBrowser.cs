@@ -5,14 +5,14 @@ namespace Quorate.EndToEnd.Tests.Clients;
 /// <summary>Drives the web console in Chromium.</summary>
 internal static class ConsoleBrowser
 {
-    /// <summary>Runs the given scenarios of console.mjs in order, and returns their output.</summary>
-    public static async Task<string> RunAsync(string clientUrl, string[] scenarios)
+    /// <summary>Runs the given scenarios of console.mjs in order. The test's output gets the time of each.</summary>
+    public static async Task RunAsync(string clientUrl, string[] scenarios)
     {
         string script = Path.Combine(AppContext.BaseDirectory, "Clients", "console.mjs");
         Command command = await Command.RunAsync("node",
             [script, clientUrl, Programs.Etcd, Programs.Etcdctl, Programs.Etcdutl, .. scenarios], seconds: 600);
         Assert.True(command.ExitCode == 0, command.Output + command.Error);
-        return command.Output;
+        TestContext.Current.TestOutputHelper?.WriteLine(command.Output);
     }
 
     public static async Task RequireAsync()

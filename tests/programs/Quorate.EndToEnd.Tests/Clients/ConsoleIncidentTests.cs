@@ -127,6 +127,6 @@ public sealed class ConsoleIncidentTests : IAsyncDisposable
         TestContext.Current.TestOutputHelper?.WriteLine($"$ etcdctl {command}\n{answer}");
     }
 
-    private Task<string> BrowseAsync(params string[] scenarios) =>
+    private Task BrowseAsync(params string[] scenarios) =>
         ConsoleBrowser.RunAsync(Operator.Endpoints, [$"operator {string.Join(' ', Operator.Options)}", .. scenarios]);
 }

@@ -36,21 +36,23 @@ public sealed class ConsoleTests
     {
         await ConsoleBrowser.RequireAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([Programs.Etcd], "--max-request-bytes=12000000");
-        string printed = await RunAsync(cluster, "quietLog", "edit", "history", "values", "text", "deletion", "links", "keyboard",
+        await RunAsync(cluster, "quietLog", "edit", "history", "values", "text", "deletion", "links", "keyboard",
             "oldRevision", "watch", "busyWatch", "troubledWatch", "recent", "leases", "limits", "sizes", "load", "commands",
             "widths", "themes", "delivery", "otherSite", "firstView",
             "undo", "refusedUndo", "afterCompaction", "slowTree", "phoneTree", "unknownAuthor", "foreignNames", "secondVoter");
-        TestContext.Current.TestOutputHelper?.WriteLine(printed);
     }
 
     [Fact]
     [Interop]
-    public Task Daily_work_on_keys_leases_and_users_succeeds_in_the_console_of_a_member() =>
-        WorkAsync(Programs.Etcd, "member", "askedLogin", "searchAtRateLimit", "moveAtRateLimit");
+    public Task Daily_work_on_keys_leases_and_users_succeeds_in_the_console_of_a_member() => WorkAsync(Programs.Etcd, "member",
+        leftToOther: ["search", "moveFolder", "moveLargeFolder", "importFile", "revokeLease", "accounts", "readOnlyWork"],
+        "askedLogin", "searchAtRateLimit", "moveAtRateLimit");
 
     [Fact]
     [Interop]
-    public Task Daily_work_on_keys_leases_and_users_succeeds_with_Go_etcd() => WorkAsync(GoEtcd.Newest.Etcd, "etcdctl");
+    public Task Daily_work_on_keys_leases_and_users_succeeds_with_Go_etcd() => WorkAsync(GoEtcd.Newest.Etcd, "etcdctl",
+        leftToOther: ["previews", "largeValues", "brokenJson", "newBinaryKey", "moveKey", "timeToLive", "ownAccess",
+            "doubleClick", "resentDeletion", "leftUndo", "goBack", "noRoomToMove etcdctl"]);
 
     [Fact]
     [Interop]
@@ -189,23 +191,25 @@ public sealed class ConsoleTests
         Directory.Delete(directory, recursive: true);
     }
 
-    private static async Task WorkAsync(string program, string host, params string[] further)
+    /// <param name="leftToOther">Scenarios that run only on the other kind of server, except at full size.</param>
+    private static async Task WorkAsync(string program, string host, string[] leftToOther, params string[] further)
     {
         await ConsoleBrowser.RequireAsync();
         await using TestCluster cluster = await TestCluster.StartAsync([program], "--bcrypt-cost=4", "--max-txn-ops=40",
             "--quota-backend-bytes=40000000");
-        await RunAsync(cluster,
+        string[] scenarios =
         [
             $"enableAuthentication {host}", "previews", "largeValues", "search", "brokenJson", "newBinaryKey", "moveKey",
             "moveFolder", "moveLargeFolder", "importFile", "timeToLive", "revokeLease", "accounts", "ownAccess", "doubleClick",
             "resentDeletion", "readOnlyWork", "endedLogin", "truthfulPages", "leftUndo", "goBack", $"noRoomToMove {host}",
             .. further,
-        ]);
+        ];
+        await RunAsync(cluster, [.. scenarios.Except(TestSize.IsFull ? [] : leftToOther)]);
     }
 
     private static async Task PutAsync(Connection connection, string key, byte[] value) => await connection.Kv.PutAsync(
         new PutRequest { Key = ByteString.CopyFromUtf8(key), Value = ByteString.CopyFrom(value) });
 
-    private static Task<string> RunAsync(TestCluster cluster, params string[] scenarios) =>
+    private static Task RunAsync(TestCluster cluster, params string[] scenarios) =>
         ConsoleBrowser.RunAsync(cluster.Members[0].Host.ClientUrl, scenarios);
 }

@@ -43,7 +43,9 @@ const scenarios = {
   enableAuthentication,
 };
 for (const [name, ...rest] of process.argv.slice(6).map((words) => words.split(' '))) {
+  const start = performance.now();
   await finish(name, () => scenarios[name](...rest));
+  console.log(`${name}: ${((performance.now() - start) / 1000).toFixed(1)} s`);
 }
 
 process.exit();

@@ -1,4 +1,5 @@
 // Shared by the scenarios: a browser, and a JSON gateway client that acts as another user.
+import assert from 'node:assert/strict';
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';
@@ -11,6 +12,9 @@ export const base = process.argv[2];
 
 /** The environment for running shell commands that the console displays. PATH begins with the programs under test. */
 export const env = { ...process.env, PATH: [...process.argv.slice(3, 6).map(dirname), process.env.PATH].join(':') };
+
+/** Whether to repeat a case for every page and user, as TestSize does it for the tests in C#. */
+export const isFullSize = process.env.QUORATE_FULL_SIZE === '1';
 
 const browser = await chromium.launch({
   // The headless shell is much cheaper: the full browser builds a window with its toolbars for each scenario.
@@ -117,15 +121,24 @@ export async function logIn(page, name, password) {
 }
 
 const headers = {};
+let login;
 
 /** Makes all later calls of the JSON gateway as this user. */
 export async function actAs(name, password) {
-  headers.authorization = (await call('/v3/auth/authenticate', { name, password })).token;
+  login = { name, password };
+  const answer = await (await fetch(`${base}/v3/auth/authenticate`, { method: 'POST', body: JSON.stringify(login) })).json();
+  headers.authorization = answer.token ?? assert.fail(`${name} cannot log in: ${answer.message}`);
 }
 
-/** Calls the JSON gateway directly, without the browser. */
+/** Calls the JSON gateway directly, without the browser. If its token has expired since the last call, it logs in again. */
 export async function call(path, request, signal) {
-  const response = await fetch(base + path, { method: 'POST', headers, body: JSON.stringify(request), signal });
+  const send = () => fetch(base + path, { method: 'POST', headers, body: JSON.stringify(request), signal });
+  let response = await send();
+  if (response.status === 401 && headers.authorization) {
+    await actAs(login.name, login.password);
+    response = await send();
+  }
+
   const answer = await response.json();
   if (!response.ok) {
     throw new Error(`${path}: ${answer.message}`);

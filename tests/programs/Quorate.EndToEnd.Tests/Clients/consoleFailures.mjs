@@ -1,6 +1,6 @@
 // What the pages do when a request fails, a login ends, or the user leaves. These scenarios run with authentication.
 import assert from 'node:assert/strict';
-import { base64, button, call, logIn, open, put, row } from './consoleBrowser.mjs';
+import { base64, button, call, isFullSize, logIn, open, put, row } from './consoleBrowser.mjs';
 import { answer, grant, keysOf, notice, numbered, openAs, PASSWORD, putAll, stored, visit } from './consoleWork.mjs';
 
 const API = /\/(v3|quorate)\/|\/metrics$/;
@@ -28,6 +28,7 @@ async function allPages() {
     await call('/v3/lock/lock', { name: base64('/w/all/lock'), lease });
     await call('/v3/limit/set', { limits: [{ kind: 'KEYS', subject: base64('/w/all/'), max: 9 }] });
     return {
+        import: ['text=File from Export'],
         members: ['text=led by m1', 'text=Add a member'],
         'keys?prefix=/w/all/': ['.summary:text("3 keys")', '.preview:text("second")', '.folder:has-text("folder/1 key")'],
         'keys?prefix=/w/all/&filter=old&values=1': ['text=1 of 3 keys have'],
@@ -39,7 +40,6 @@ async function allPages() {
         ],
         'changes?prefix=/w/all/': ['text=Undo only this'],
         [`undo?prefix=/w/all/&revision=${revision}`]: ['text=2 to skip'],
-        import: ['text=File from Export'],
         sizes: ['.treemap'],
         [`watch?prefix=/w/all/&revision=${revision}`]: ['.events li'],
         leases: ['text=holds it', 'text=Revoke…'],
@@ -76,14 +76,21 @@ export async function everyFailure() {
         await prepare();
         await page.evaluate((hash) => (location.hash = hash), `#/${place}`);
     };
-    let count = 0;
+
+    // Each way to read: through the console's host, the gateway, a stream of lines and a WebSocket.
+    const asksForLogin = (place) => (isFullSize ? place !== 'import' : /^(members|key|sizes|watch)\b/.test(place));
+    let [count, common] = [0, null];
     for (const [place, parts] of Object.entries(pages)) {
         const isComplete = () => Promise.all(parts.map((part) => page.locator(part).first().waitFor()));
         await visitAnew(place, () => (seen = new Set()));
         await isComplete();
-        for (const request of [...seen]) {
-            error = { code: 14, message: `failure number ${++count}!` };
-            await visitAnew(place, () => (failing = request));
+
+        // The frame sends the same requests for each page, and shows their failures itself.
+        const requests = isFullSize || !common ? [...seen] : [...seen.difference(common)];
+        common ??= new Set(seen);
+        for (const request of requests) {
+            [failing, error] = [request, { code: 14, message: `failure number ${++count}!` }];
+            await page.evaluate((hash) => (location.hash = hash), `#/${place}${place.includes('?') ? '&' : '?'}visit=${count}`);
             await page
                 .getByText(error.message)
                 .first()
@@ -93,14 +100,18 @@ export async function everyFailure() {
 
         await visitAnew(place, () => changeSession(page, { token: 'expiredexpiredex.1' }));
         await isComplete();
-        if (place !== 'import') {
+        if (asksForLogin(place)) {
             await visitAnew(place, () => changeSession(page, { token: 'expiredexpiredex.1', password: 'changed' }));
             await logIn(page, 'root', PASSWORD);
             await isComplete();
         }
     }
 
-    assert.ok(count > 60, `${count} requests`);
+    assert.ok(count > (isFullSize ? 60 : 30), `${count} requests`);
+
+    // On a slow machine, the token of this script has expired by now. End it on every machine.
+    await endLogins('root');
+    await put('/w/all/key', 'third');
 }
 
 /** A watch and the page of a key see all later changes after the loss of their connection and token, and an edit is saved. */

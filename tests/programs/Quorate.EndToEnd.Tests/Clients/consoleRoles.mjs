@@ -1,6 +1,6 @@
 // What the pages offer to root, to a team's user and to reserved roles. These scenarios run with authentication.
 import assert from 'node:assert/strict';
-import { base, base64, button, call, logIn, open, put, row, serve } from './consoleBrowser.mjs';
+import { base, base64, button, call, isFullSize, logIn, open, put, row, serve } from './consoleBrowser.mjs';
 import { grant, keysOf, notice, openAs, PASSWORD, redrawn, visit } from './consoleWork.mjs';
 
 async function addUser(name, role) {
@@ -42,8 +42,8 @@ function pagesOf(revisions) {
     [`${folder} watch`]: [`watch?prefix=${folder}`, `:text-is("Live"), ${refused}`],
   });
   return {
-    ...ofFolder('/w/'),
     ...ofFolder('/r/'),
+    ...ofFolder('/w/'),
     'all keys': ['keys', `.keys li, ${refused}`],
     import: ['import', ':text("File from Export"), :text("You may not")'],
     members: ['members', 'tbody tr, .fault:text("denied")'],
@@ -183,6 +183,15 @@ const OFFERS = {
   },
 };
 
+/** The actions that write nothing. */
+const READING = /^(Watch|Changes|Browse|Export.*)$/;
+
+/** Only for ann do the two folders differ, and the maintainer may read no more keys than the observer. */
+const repeatsPage = (user, name) => (user !== 'ann' && name.startsWith('/r/')) || (user === 'keeper' && name.startsWith('/w/'));
+
+/** Root may do whatever ann may. On Go etcd, the scenarios of daily work carry out ann's actions in her own folder. */
+const repeatsActions = (user, name, kind) => user === 'root' || (kind === 'go' && name.startsWith('/w/'));
+
 /**
  * Each user opens each page, gets exactly the expected actions, and carries them out. Other scenarios carry out those that only
  * root gets.
@@ -210,25 +219,37 @@ export async function everyRole(kind, ...refusable) {
     };
     const actions = page.locator('main :is(button, .button, .events a:text("Undo")):visible');
     const tried = new Set();
-    for (const name of Object.keys(pages)) {
+    for (const name of Object.keys(pages).filter((each) => isFullSize || !repeatsPage(user, each))) {
       await show(name);
       const offered = [...new Set(await actions.allTextContents())].filter((title) => !VIEWING.test(title));
       assert.equal(offered.join(', '), offers[name] ?? '', `${user} on ${name}`);
 
       const isDenied = (await page.textContent('body')).includes('permission denied');
       assert.ok(!isDenied || refusable.includes(name), `${user} on ${name}`);
-      for (const title of offered.filter((each) => SEQUELS[each] && name !== 'users')) {
-        const action = user === 'root' ? title : `${pages[name][0].replace(/(\/.\/).*/, '$1')} ${title}`;
+      if (name === 'users' || (!isFullSize && repeatsActions(user, name, kind))) {
+        continue;
+      }
 
+      let isShown = true;
+      for (const title of offered.filter((each) => SEQUELS[each])) {
+        // An action that reads is tried in the folder that comes first, where the user has the fewest rights.
+        const isAlike = user === 'root' || (!isFullSize && READING.test(title));
+        const action = isAlike ? title : `${pages[name][0].replace(/(\/.\/).*/, '$1')} ${title}`;
         if (!tried.has(action)) {
           tried.add(action);
-          await show(name);
+          if (!isShown) {
+            await show(name);
+          }
+
+          isShown = false;
           await actions
             .filter({ hasText: new RegExp(`^${title}$`) })
             .first()
             .click();
           await SEQUELS[title](page).catch((cause) => Promise.reject(new Error(`${user} on ${name}: ${title}`, { cause })));
-          pages = pagesOf(await resetKeys());
+          if (!READING.test(title)) {
+            pages = pagesOf(await resetKeys());
+          }
         }
       }
     }

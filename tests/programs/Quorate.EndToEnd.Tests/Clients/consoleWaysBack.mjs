@@ -1,6 +1,6 @@
 // Going back from each kind of plan, through the screens alone. These scenarios run with authentication, on a member of Quorate.
 import assert from 'node:assert/strict';
-import { base64, button, call, logIn, put } from './consoleBrowser.mjs';
+import { base64, button, call, isFullSize, logIn, put } from './consoleBrowser.mjs';
 import { grant, keysOf, numbered, openAs, PASSWORD, putAll, redrawn, runAsUser, stored, visit } from './consoleWork.mjs';
 
 const LARGE = 300;
@@ -88,7 +88,7 @@ async function finish(page, kind) {
 
 /** Leaves the page, and returns the entries of the list "Earlier" that go back. */
 async function waysBack(page) {
-  for (const place of ['users', 'limits', 'maintenance', 'members']) {
+  for (const place of isFullSize ? ['users', 'limits', 'maintenance', 'members'] : ['limits']) {
     await visit(page, place);
   }
 
