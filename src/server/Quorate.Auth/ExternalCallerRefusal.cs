@@ -1,5 +1,4 @@
 using Grpc.Core;
-using Quorate.Protocol;
 
 namespace Quorate.Auth;
 

@@ -48,13 +48,15 @@ public sealed class ClusterVerdictTests
     public void A_suggested_join_command_has_the_learner_limit_of_the_voters() => Assert.EndsWith(" --max-learners 3",
         new ClusterVerdict([Member('R', 0).With(new() { MaxLearners = 3 }), Member('R', 1)], true).Concerns[0].Command);
 
-    [Fact]
-    public void Members_on_loopback_get_a_join_command_for_their_own_host()
+    [Theory]
+    [InlineData("localhost")]
+    [InlineData("10.0.0.1")]
+    public void Members_with_clients_on_loopback_get_a_join_command_for_their_own_host(string peerHost)
     {
         Concern concern = new ClusterVerdict([.. "RR".Select(Member).Select((member, index) => member with
         {
             ClientUrls = [$"http://localhost:{index + 1}2379"],
-            PeerUrls = [$"http://localhost:{index + 1}2380"],
+            PeerUrls = [$"http://{peerHost}:{index + 1}2380"],
         })], true).Concerns[0];
 
         Assert.EndsWith("add one on their host", concern.Text);
@@ -70,14 +72,14 @@ public sealed class ClusterVerdictTests
     [InlineData("https://[::]:2379", "http://m1:2380", "https://m1:2379")]
     [InlineData("http://0.0.0.0:2379", "http://localhost:2380", "http://HOST:2379")]
     [InlineData("http://0.0.0.0:2379", "http://0.0.0.0:2380", "http://HOST:2379")]
-    [InlineData("http://localhost:2379", "http://10.0.0.1:2380", "http://10.0.0.1:2379")]
-    [InlineData("http://127.0.0.1:2379,http://[::1]:2379", "http://m1:2380", "http://m1:2379")]
+    [InlineData("http://localhost:2379", "http://10.0.0.1:2380", null)]
+    [InlineData("http://127.0.0.1:2379,http://[::1]:2379", "http://m1:2380", null)]
     [InlineData("http://127.0.0.1:1,unix://socket:0,http://10.0.0.9:2379", "http://m1:2380", "http://10.0.0.9:2379")]
-    public void A_suggested_join_command_has_no_wildcard_or_loopback_address(string client, string peer, string expected)
+    public void A_suggested_join_command_has_no_wildcard_or_loopback_address(string client, string peer, string? expected)
     {
         MemberObservation first = Member('R', 0) with { ClientUrls = client.Split(','), PeerUrls = [peer] };
 
-        Assert.Equal($"etcd --name NAME --join {expected},http://m2:2379",
+        Assert.Equal($"etcd --name NAME --join {$"{expected},http://m2:2379".TrimStart(',')}",
             new ClusterVerdict([first, Member('R', 1)], true).Concerns[0].Command);
     }
 

@@ -33,11 +33,12 @@ internal sealed class EndpointResolver(EtcdClientOptions options)
     /// <summary>Like <see cref="EndpointsOf"/>, for a command that will run on another host without these options.</summary>
     public string[] JoinUrlsOf(IEnumerable<string> clientUrls, IEnumerable<string> peerUrls)
     {
-        IEnumerable<string> urls = EndpointsOf([[.. DialableUrls.ForAdvice(clientUrls, peerUrls)]])
+        string[] advertised = [.. DialableUrls.ForAdvice(clientUrls, peerUrls)];
+        IEnumerable<string> urls = EndpointsOf([advertised])
             .Select(url => url.Contains("://", StringComparison.Ordinal) || IsPlain(url) ? url : $"https://{url}");
 
         // The endpoints that stand in may be the near end of a tunnel.
-        return [.. peerUrls.All(DialableUrls.IsLocal) ? urls : DialableUrls.WithoutLocal(urls)];
+        return [.. advertised.All(DialableUrls.IsLocal) ? urls : DialableUrls.WithoutLocal(urls)];
     }
 
     /// <summary>Returns the endpoints without resolving them. A discovery domain replaces them all.</summary>

@@ -72,7 +72,7 @@ internal static class ClusterConcernFinder
         if (cluster.Voters % 2 == 0)
         {
             string fault = $"{cluster.Voters} voters survive no more failures than {cluster.Voters - 1}";
-            string place = cluster.Members.SelectMany(each => each.PeerUrls).All(DialableUrls.IsLocal) ? " on their host" : "";
+            string place = JoinUrlsOf(cluster) is [var first, ..] && DialableUrls.IsLocal(first) ? " on their host" : "";
             found.Add(cluster.Members.Any(member => member is { IsLearner: true, IsReplica: false })
                 ? new Concern(ConcernKind.EvenVoters, 0, $"{fault}. That changes when a learner is promoted")
                 : new Concern(ConcernKind.EvenVoters, 0, $"{fault}. Remove one, or add one{place}", JoinCommand(cluster)));
@@ -238,12 +238,17 @@ internal static class ClusterConcernFinder
 
     private static string JoinCommand(ClusterVerdict cluster)
     {
-        string urls = string.Join(',', cluster.Members.Where(member => member is { IsLearner: false, IsUp: true })
-            .SelectMany(member => member.JoinUrls).Distinct().Where(IsPlain));
+        string urls = string.Join(',', JoinUrlsOf(cluster));
         string secret = cluster.Members.Any(member => member.Secret is not null) ? " --cluster-secret FILE" : "";
         string limit = cluster.MaxLearners > 1 ? $" --max-learners {cluster.MaxLearners}" : "";
         return $"etcd --name NAME --join {(urls.Length > 0 ? urls : "URL")}{secret}{limit}";
     }
+
+    private static string[] JoinUrlsOf(ClusterVerdict cluster) =>
+    [
+        .. DialableUrls.PreferRemote(cluster.Members.Where(member => member is { IsLearner: false, IsUp: true })
+            .SelectMany(member => member.JoinUrls).Distinct().Where(IsPlain)),
+    ];
 
     private static Concern OfAlarm(string alarm, bool isMemoryFull) => alarm switch
     {

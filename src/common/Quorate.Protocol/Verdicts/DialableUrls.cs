@@ -20,16 +20,20 @@ internal static class DialableUrls
     }
 
     /// <summary>
-    /// Like <see cref="Of"/>, for advice to a user. Loopback URLs stay only if the member's peers cannot be on other hosts.
+    /// Returns those URLs that another host can use, or all if there are none. A member that advertises only loopback may
+    /// listen nowhere else, so advice must not make up another address for it.
     /// </summary>
+    public static IEnumerable<string> PreferRemote(IEnumerable<string> urls) => urls.All(IsLocal) ? urls : WithoutLocal(urls);
+
+    /// <summary>Like <see cref="Of"/>, for advice to a user.</summary>
     public static IEnumerable<string> ForAdvice(IEnumerable<string> clientUrls, IEnumerable<string> peerUrls) =>
-        HostOf(peerUrls) is { } host ? WithoutLocal(Of(clientUrls, peerUrls), host) : Of(clientUrls, peerUrls);
+        PreferRemote(Of(clientUrls, peerUrls));
 
     /// <summary>
-    /// Returns those URLs that another host can use. If there are none, all but Unix sockets get the given host instead.
+    /// Returns those URLs that another host can use. If there are none, all but Unix sockets get the placeholder instead.
     /// </summary>
-    public static IEnumerable<string> WithoutLocal(IEnumerable<string> urls, string host = Placeholder) => urls.All(IsLocal)
-        ? urls.Select(text => WithHost(text, host)).Distinct()
+    public static IEnumerable<string> WithoutLocal(IEnumerable<string> urls) => urls.All(IsLocal)
+        ? urls.Select(text => WithHost(text, Placeholder)).Distinct()
         : urls.Where(url => !IsLocal(url));
 
     /// <summary>Whether a URL leads each caller to the caller's own host.</summary>

@@ -115,7 +115,8 @@ internal static class MemberCommands
         {
             await Console.Error.WriteLineAsync($"Warning: members on other hosts cannot reach member {member.ID:x} at "
                 + $"{string.Join(',', member.PeerURLs)}. Unless all run on one host, let it listen on an address of its host, "
-                + $"and store that with `etcdctl member update {member.ID:x} --peer-urls=URL`.").ConfigureAwait(false);
+                + $"store that with `etcdctl member update {member.ID:x} --peer-urls=URL`, and write the same URL in the "
+                + "ETCD_INITIAL_CLUSTER above.").ConfigureAwait(false);
         }
 
         return ExitCodes.Success;

@@ -92,10 +92,15 @@ internal static class QuorumChangeRules
         }
 
         string[] absent = [.. voters.Where(voter => !isConnected(voter.Id)).Select(voter =>
-            $"{voter.Label} {(voter.HasPublished ? "does not respond" : "has never started")}: start it, or remove it first with "
-            + $"`etcdctl member remove {voter.HexId}`. If it runs at another peer URL, use `etcdctl member update`")];
+            $"{voter.Label} {(voter.HasPublished ? "does not respond" : "has never started")}: {Remedy(voter)}")];
         IEnumerable<string> faults = absent.Length > 0 ? absent : voters.Where(voter => !isSettled(voter.Id) || !voter.IsStarted)
             .Select(voter => $"{voter.Label} has only just connected: try again in a few seconds");
         return string.Join("; ", faults.Prepend("the change could leave the cluster without a quorum"));
+
+        // One of two voters can commit no change alone.
+        string Remedy(ClusterMember voter) => voters.Length == 2
+            ? "start it. If you cannot, `etcdctl member status` says how to get a quorum again"
+            : $"start it, or remove it first with `etcdctl member remove {voter.HexId}`. If it runs at another peer URL, use "
+                + "`etcdctl member update`";
     }
 }

@@ -27,9 +27,10 @@ internal sealed class StartFlagCheck(MemberContext local)
         + "with that flag is refused, or drops them. Remove the flag from its settings, and restart it";
 
     private string DescribeIgnoredList() => local.Lineage is { Origin: LineageOrigin.Restored }
-        ? $"{_options.Name} was restored as a cluster of one, but its --initial-cluster names other members. If they were "
-            + "restored in the same way, each is a separate cluster. Repeat the restore on every host with --name, "
-            + "--initial-cluster and --initial-advertise-peer-urls, or add the others as empty members"
+        ? $"{_options.Name} was restored as a cluster of one, but its --initial-cluster names other members. If they still "
+            + "run the old cluster, they may have newer writes than the backup, so first decide which data you want. For theirs, "
+            + $"stop {_options.Name}, move its data directory away, and remove and add it at the others. For the backup's, "
+            + "repeat the restore on every host with --name, --initial-cluster and --initial-advertise-peer-urls"
         : $"{_options.Name} is a cluster of one, although its --initial-cluster names other members: that flag counts only at "
             + "the first start. If they have run alone too, each is a separate cluster with its own keys. Keep the member whose "
             + "keys you want. Stop the others, move their data directories away, and add each with `etcdctl member add`. If "
