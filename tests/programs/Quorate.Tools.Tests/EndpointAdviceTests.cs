@@ -49,7 +49,7 @@ public sealed class EndpointAdviceTests
     [Theory]
     [InlineData("h1", "http://localhost:2379", "http://localhost:2379")]
     [InlineData("https://localhost:12379", "http://10.0.0.1:2379", "https://HOST:12379")]
-    public async Task A_new_member_is_told_to_join_at_loopback_only_if_that_is_advertised(string endpoint, string advertised, string expected)
+    public async Task A_suggested_join_has_loopback_only_if_advertised(string endpoint, string advertised, string expected)
     {
         await using var client = new ClusterConnection(OptionsOf(endpoint));
 
