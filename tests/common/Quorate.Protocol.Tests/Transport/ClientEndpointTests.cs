@@ -27,7 +27,7 @@ public sealed class ClientEndpointTests
     [InlineData("/run/etcd.sock", "neither a host nor a port")]
     [InlineData("://a:1", "the scheme must be")]
     [InlineData("a:", "\"\" is not a valid port")]
-    [InlineData("user@a:1", "neither a host name nor an address")]
+    [InlineData("user@a:1", "must not contain \"@\"")]
     [InlineData("unix://", "the path of the socket is empty")]
     public void An_invalid_endpoint_is_refused_with_the_reason(string text, string reason) =>
         Assert.Contains(reason, Assert.Throws<ArgumentException>(() => ClientEndpoint.Parse(text)).Message,
