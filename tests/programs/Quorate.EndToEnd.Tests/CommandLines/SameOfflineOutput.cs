@@ -110,6 +110,7 @@ public sealed partial class SameOfflineOutput
             || command.Output.Contains("\nUsage:", StringComparison.Ordinal)
             ? "HELP\n" : Keys().Replace(Version().Replace(command.Output, ""), "$1N");
         string error = Usage().Replace(Place().Replace(Detail().Replace(command.Error, ""), "$1"), "HELP\n");
+        error = Remedy().Replace(error, "");
         error = line.Contains("--initial-cluster", StringComparison.Ordinal) ? error : Ids().Replace(error, "ID");
 
         // The builds of 3.5.16 and 3.5.30 differ in one log field, and in the error for the status of a directory.
@@ -128,6 +129,10 @@ public sealed partial class SameOfflineOutput
     /// <summary>Matches the details that only Quorate adds to an error, and its warning about a small bump.</summary>
     [GeneratedRegex(@"( \([^\n]*\))?; the (snapshot )?file may be [^\n]*|Warning: the bump ends at([^\n]*\n){3}")]
     private static partial Regex Detail();
+
+    /// <summary>Matches the line with which Quorate follows etcd's error about the flags that describe a cluster.</summary>
+    [GeneratedRegex("(?<=^Error: .*\n)(Write each member in )?--initial-.*\n", RegexOptions.Multiline)]
+    private static partial Regex Remedy();
 
     [GeneratedRegex("^\\./r(/.*)?\n", RegexOptions.Multiline)]
     private static partial Regex Restored();
