@@ -170,6 +170,23 @@ public sealed class RememberedMemberTests : IDisposable
         await Eventually.HoldsAsync(async () => await PutAsync(client) == A);
     }
 
+    [Fact]
+    public async Task A_short_command_that_moves_to_a_recovery_keeps_the_next_one_from_the_old_site()
+    {
+        EtcdClient first = await ConnectToFirstAsync(_site, options => options with { MemberCacheFile = CacheFile });
+        await first.DisposeAsync();
+        _network.Stop(A);
+        _network.Serve(B, new Site($"http://{B}") { Term = 1005 }, 1);
+        await using (EtcdClient second = new(first.Options with { IsShortLived = true }))
+        {
+            Assert.Equal(B, await PutAsync(second));
+        }
+
+        _network.Serve(A, _site, 1);
+        await using EtcdClient third = new(first.Options with { IsShortLived = true });
+        Assert.Equal(B, await PutAsync(third));
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -173,7 +173,9 @@ internal sealed class EndpointSources : IDisposable
         }
         else if (!isOwn && isSameCluster)
         {
-            _follower!.NoteMove(address);
+            // A short command may end before it asks again, and the next one must know the term of a recovered site.
+            _follower!.Members.Update(list);
+            _follower.NoteMove(address);
             _follower.Wake();
         }
         else
