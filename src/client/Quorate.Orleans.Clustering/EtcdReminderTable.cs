@@ -81,7 +81,7 @@ internal sealed class EtcdReminderTable(EtcdClient client, IOptions<ClusterOptio
 
     private async Task<List<ReminderEntry>> ReadAsync(KeyRange range, CancellationToken cancellationToken)
     {
-        // Orleans may pass no token, and repeats a read that fails. So a limit on reads must not hold one up for ever.
+        // Orleans may pass no token, and repeats a read that fails. So a read at a limit times out instead of waiting.
         List<EtcdPair> pairs = [];
         await foreach (EtcdPair pair in client.ReadPagesAsync(range, pageSize: 1000, revision: 0,
             patience: wait => wait + client.Options.CallTimeout, cancellationToken).ConfigureAwait(false))
